@@ -7,6 +7,7 @@ import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../.
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import { clusterAttachments } from "../../proto/model/task/networks.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { isRollback } from "../../proto/model/service/update-plan.ts";
 import { COLLECTOR_DRIVERS } from "../../proto/model/task/log-driver.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
@@ -15,7 +16,7 @@ export function isCurrentVersion(task: NormalizedTask, service: NormalizedServic
   if (!canHavePorts(task, service)) return false;
   if (task.specVersion === service.specVersion) return true;
   const spec = service.spec.task;
-  if (!keepsOlderLog(task, spec)) return sameButPlacement(task.spec, spec);
+  if (!keepsOlderLog(task, service)) return sameButPlacement(task.spec, spec);
   return sameButPlacement(withoutLogConfig(task.spec), withoutLogConfig(spec));
 }
 
@@ -25,10 +26,14 @@ function withoutLogConfig(spec: NormalizedTaskSpec): NormalizedTaskSpec {
 
 /**
  * Older releases dropped the settings that are now in `logConfig`, so gaining them is no reason to replace their tasks:
- * an unchanged redeploy would. Outside a stack, a driver that sends logs elsewhere is taken as a deliberate change.
+ * an unchanged redeploy would. A later change of the settings is deliberate, and so, outside a stack, is a driver that
+ * sends logs elsewhere. Tasks count as older until the cluster needs level 3, because nothing on them tells otherwise.
  */
-export function keepsOlderLog(task: NormalizedTask, { container }: NormalizedTaskSpec): boolean {
+export function keepsOlderLog(task: NormalizedTask, service: NormalizedService): boolean {
+  const { container } = service.spec.task;
   if (task.defaultLog !== undefined || container.logConfig === undefined) return false;
+  const before = isRollback(service.updateStatus) ? undefined : service.previousSpec?.task.container.logConfig;
+  if (before !== undefined && !equalValues(before, container.logConfig)) return false;
   return STACK_LABEL in container.labels || !COLLECTOR_DRIVERS.includes(container.logConfig.driver);
 }
 

@@ -4,11 +4,11 @@ import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { COLLECTOR_DRIVERS, REDIS_DRIVER, logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { LOG_CONFIG } from "../../../proto/model/features.ts";
 import { keepsOlderLog } from "../../placement/task-version.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
+import { nodesBelow } from "./older-nodes.ts";
 
 /** The store omits what older managers cannot hold. */
 export function omittedLogWarnings(
@@ -24,17 +24,19 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[]
   if (container.logDriver === REDIS_DRIVER && view.redisSettings.count() === 0)
     return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
   if (container.logConfig === undefined) return [];
-  const isMixed = view.nodes
-    .all()
-    .some(
-      ({ description: { engineVersion } }) => engineVersion !== "" && levelOfVersion(engineVersion) < LOG_CONFIG.level,
-    );
-  if (isMixed) return ["nodes that are not upgraded ignore this log driver or log option"];
+  if (nodesBelow(view, LOG_CONFIG.level).length > 0)
+    return ["nodes that are not upgraded ignore this log driver or log option"];
   const { driver } = logConfigOf(container);
-  const tasks = view.tasks.byService(liveServiceNamed(view, spec.name)?.id ?? "");
-  const isKept = tasks.some((task) => wantsToRun(task.desiredState) && keepsOlderLog(task, spec.task));
+  const stored = liveServiceNamed(view, spec.name);
+  if (stored === undefined) return [];
+  // A plan asks before the spec is stored.
+  const service =
+    stored.spec === spec ? stored : { ...stored, spec, previousSpec: stored.spec, updateStatus: undefined };
+  const isKept = view.tasks
+    .byService(stored.id)
+    .some((task) => wantsToRun(task.desiredState) && keepsOlderLog(task, service));
   if (!isKept || (!COLLECTOR_DRIVERS.includes(driver) && container.logDriver !== driver)) return [];
   return [
-    `tasks from before the upgrade keep their log settings until they are replaced: run 'tsswarm service update --force ${spec.name}'`,
+    `in an upgraded cluster, running tasks keep their log settings until they are replaced: run 'tsswarm service update --force ${spec.name}'`,
   ];
 }

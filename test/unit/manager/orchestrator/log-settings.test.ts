@@ -14,7 +14,10 @@ import { FakeCluster } from "../../../support/fake-cluster.ts";
 const TAG = { driver: "", options: { tag: "web" } };
 const JOURNALD = { driver: "journald", options: {} };
 
-function change(config: LogConfig, { isOlder = false, labels = {} }): { isReplaced: boolean; warnings: string } {
+function change(
+  config: LogConfig,
+  { isOlder = false, labels = {}, earlier = [] as LogConfig[] },
+): { isReplaced: boolean; warnings: string } {
   const fake = new FakeCluster();
   fake.addNode("n1");
   const cluster = normalizeCluster(Cluster.create({ id: "c1", needsLevel: isOlder ? 0 : LOG_CONFIG.level }));
@@ -24,11 +27,13 @@ function change(config: LogConfig, { isOlder = false, labels = {} }): { isReplac
   fake.settle();
   const [before] = fake.running("s1");
   assert.ok(before !== undefined);
-  fake.updateService("s1", (old) => ({
-    ...old,
-    task: { ...old.task, container: { ...old.task.container, ...logFields(config) } },
-  }));
-  fake.settle();
+  for (const each of [...earlier, config]) {
+    fake.updateService("s1", (old) => ({
+      ...old,
+      task: { ...old.task, container: { ...old.task.container, ...logFields(each) } },
+    }));
+    fake.settle();
+  }
   const warnings = logWarnings(fake.view, fake.service("s1").spec).join();
   return { isReplaced: fake.running("s1")[0]?.id !== before.id, warnings };
 }
@@ -62,4 +67,10 @@ test("settings that an older release dropped do not replace its tasks", () => {
 
 test("outside a stack, a collector's driver replaces an older release's tasks", () => {
   assert.deepEqual(change(JOURNALD, { isOlder: true }), { isReplaced: true, warnings: "" });
+});
+
+test("only the first log settings leave an older release's tasks running", () => {
+  const older = { isOlder: true, labels: { [STACK_LABEL]: "app" }, earlier: [JOURNALD] };
+  assert.equal(change(JOURNALD, older).isReplaced, false);
+  assert.deepEqual(change({ driver: "syslog", options: {} }, older), { isReplaced: true, warnings: "" });
 });
