@@ -94,10 +94,15 @@ export function countText({ ready, wanted, completed }: ServiceProgress, { spec 
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
 }
 
-/** The replicas that the limit per node leaves no room for. They stay pending, and a deployment does not wait for them. */
+/**
+ * The replicas that the limit per node leaves no room for, even with every node up and active. They stay pending, and a
+ * deployment does not wait for them.
+ */
 function surplusOf(tx: ReadTx, service: NormalizedService): number {
-  const { maxReplicasPerNode } = service.spec.task.placement;
-  const room = maxReplicasPerNode === 0 ? 0 : maxReplicasPerNode * nodesFor(tx, service).size;
+  const { placement } = service.spec.task;
+  if (placement.maxReplicasPerNode === 0) return 0;
+  const nodes = tx.nodes.all().filter((node) => hasRegistered(node) && meetsPlacement(node, placement));
+  const room = placement.maxReplicasPerNode * nodes.length;
   return room === 0 ? 0 : Math.max(0, (replicasOf(service.spec) ?? 0) - room);
 }
 

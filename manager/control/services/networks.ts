@@ -19,6 +19,7 @@ import { checkDnsNames } from "../validate/name-conflicts.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { usageWarnings } from "../networks/usage.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
+import { checkPortCount } from "./older-nodes.ts";
 
 /**
  * Replaces network names with IDs, and merges attachments to the same network. Throws if a network does not exist or
@@ -70,6 +71,7 @@ export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx
  */
 export function checkConflicts(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   checkReservedPorts(view, spec, view.services.get(id)?.spec);
+  checkPortCount(view, id, spec);
   checkDnsNames(view, id, spec);
   const attachments = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
   const published = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);

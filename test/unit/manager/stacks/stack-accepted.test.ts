@@ -5,7 +5,8 @@ import { test } from "node:test";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
 import { readServiceSpec } from "../../../../deploy/docker/json/swarm/read-service.ts";
 import { stepsOf } from "../../../../manager/control/stack/deployments.ts";
-import { NetworkSpec, Resources } from "../../../../proto/gen/specs.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { NetworkSpec, NodeSpec_Availability, Resources } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { PORTS_MAX } from "../../../../proto/model/network/port.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
@@ -56,6 +57,31 @@ test("a deploy does not wait for replicas that the limit per node has no room fo
   }
   const { state } = await cluster.deploy(stack({ ...web, image: "sick:3" }), { timeoutMs: 120_000 });
   assert.equal(state, DeploymentState.ROLLED_BACK);
+});
+
+test("a deploy waits for replicas whose nodes are down or drained", async () => {
+  const cluster = new StackCluster();
+  cluster.fake.setState("n2", NodeStatus_State.DOWN);
+  cluster.fake.setAvailability("n3", NodeSpec_Availability.DRAIN);
+  const web = { replicas: 2, task: { Placement: { MaxReplicas: 1 } } };
+  const { state } = await cluster.deploy(stack(web), { timeoutMs: 120_000 });
+  assert.notEqual(state, DeploymentState.COMPLETE);
+});
+
+test("more than 256 ports are rejected until every node is upgraded", async () => {
+  const cluster = new StackCluster();
+  const upgrade = (engineVersion: string): void =>
+    cluster.fake.changeNode("n2", (node) => ({ ...node, description: { ...node.description, engineVersion } }));
+  const publishing = (length: number): Web => ({
+    more: { EndpointSpec: { Ports: Array.from({ length }, (_, at) => ({ TargetPort: 80, PublishedPort: 1 + at })) } },
+  });
+  upgrade("0.2.0");
+  await deploy(cluster, publishing(256));
+  await assert.rejects(cluster.send(stack(publishing(257))), /more than 256 ports.*upgrade host-n2/);
+  upgrade("0.3.0");
+  await deploy(cluster, publishing(257));
+  upgrade("0.2.0");
+  await deploy(cluster, { ...publishing(257), image: "good:2" });
 });
 
 test("a service on the default bridge gets addresses only on its other networks", async () => {
