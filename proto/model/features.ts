@@ -268,6 +268,14 @@ const TASK_LOG_DEFAULT: Feature = {
   otherwise: "leave out",
 };
 
+const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).map(([what, uses]) => ({
+  level: 3,
+  what,
+  fields: [],
+  isUsedBy: (spec) => uses(spec) === true,
+  otherwise: "refuse",
+}));
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -295,7 +303,7 @@ export const FEATURES: readonly Feature[] = [
   MOUNT_OPTIONS,
   DOCKER_PATHS,
   WORKING_SPEC,
-  ...NEWER_VALUES,
+  ...NEWER_VALUE_FEATURES,
   DOCKER_FORM,
   ...ISOLATION_SETTINGS,
 ];

@@ -1,12 +1,12 @@
 // Values of released fields that managers before 0.3.0 reject, and would misread or fail to schedule.
 
 import { type ServiceSpec, UpdateConfig_FailureAction } from "../../gen/specs.ts";
-import type { Feature } from "../features.ts";
 import { FEW_PORTS_MAX } from "../network/port.ts";
 import { DEFAULT_BRIDGE } from "../task/networks.ts";
 import { parseConstraint, parseSpread } from "./constraint.ts";
 
-const USES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>> = {
+/** Each key names a value in errors. */
+export const NEWER_VALUES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>> = {
   "a constraint that no node can meet": ({ task }) =>
     task?.placement?.constraints.some((text) => parseConstraint(text).subject.kind === "unknown"),
   "a placement preference with an unknown key": ({ task }) =>
@@ -20,11 +20,3 @@ const USES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>>
   'the rollback failure action "rollback"': ({ rollback }) =>
     rollback?.failureAction === UpdateConfig_FailureAction.ROLLBACK,
 };
-
-export const NEWER_VALUES: readonly Feature[] = Object.entries(USES).map(([what, uses]) => ({
-  level: 3,
-  what,
-  fields: [],
-  isUsedBy: (spec) => uses(spec) === true,
-  otherwise: "refuse",
-}));

@@ -26,7 +26,8 @@ test("expands hostname templates, and omits one that gives an invalid hostname",
     Rabbit1: "Rabbit1",
     "db-{{.Task.Slot}}": "db-1",
     "{{.Service.Name}}.{{.Node.Hostname}}": "web.w1",
-    "{{.Service.Name}} {{.Task.Slot}}": "",
+    "{{.Service.Name}} {{.Task.Slot}}": "web 1",
+    "{{println .Service.Name}}": "",
   };
   for (const [hostname, wanted] of Object.entries(names)) {
     const task = makeTask("t1");
