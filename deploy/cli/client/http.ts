@@ -7,7 +7,7 @@ import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { aborted } from "../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import type { JsonObject } from "../../docker/json/container/host-config.ts";
+import type { JsonObject } from "../../docker/json/value.ts";
 import type { Responses } from "../../docker/json/responses.ts";
 import { cannotConnect, daemonError } from "../client/errors.ts";
 

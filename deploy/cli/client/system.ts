@@ -3,7 +3,7 @@
 import type { ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
-import type { JsonObject } from "../../docker/json/container/host-config.ts";
+import type { JsonObject } from "../../docker/json/value.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "./errors.ts";
 import { OWN_FORM, type TimeRange, filtersQuery } from "./query.ts";

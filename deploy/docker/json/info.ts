@@ -2,7 +2,7 @@
 // that has no HTTP API. Pure.
 
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
-import type { JsonObject } from "./container/host-config.ts";
+import type { JsonObject } from "./value.ts";
 
 export const LOCAL_NODE_STATES: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
   [InfoResponse_LocalNodeState.INACTIVE]: "inactive",

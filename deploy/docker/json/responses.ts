@@ -1,7 +1,7 @@
 // The responses of Docker's Engine API that the CLI reads, with the fields that it depends on. The daemon's routes and the CLI's client
 // are both checked against these types, so a route cannot drop or change such a field unnoticed.
 
-import type { JsonObject } from "./container/host-config.ts";
+import type { JsonObject } from "./value.ts";
 import type { ListedNetwork } from "./network.ts";
 
 /** Routes whose handlers are checked against this table (`Routes`). For a stream, the type is that of one line. */

@@ -2,12 +2,12 @@
 
 import { posix } from "node:path";
 import { type ContainerEndpoint, type ContainerView, legacyLinks } from "../../../../agent/index.ts";
-import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
 import { linkOf } from "../../../docker/json/container/read-network.ts";
 import type { RequestedConfig } from "../../../docker/json/container/requested.ts";
 import { HOST_LISTS, isEmpty } from "../../../docker/json/container/verbatim.ts";
-import { type Json, compact } from "../../../docker/json/value.ts";
+import { type JsonObject, type Json, compact } from "../../../docker/json/value.ts";
 
 export interface DescribedContainer {
   readonly view: ContainerView;

@@ -11,12 +11,12 @@ import {
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/container/requested.ts";
-import { type JsonObject, hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
 import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
 import { healthcheckJson } from "../../../docker/json/health.ts";
 import { mountTypeName } from "../../../docker/json/mount.ts";
 import type { ContainerDetails, ContainerSummary } from "../../../docker/json/responses.ts";
-import { type Json, compact, isoTime } from "../../../docker/json/value.ts";
+import { type JsonObject, type Json, compact, isoTime } from "../../../docker/json/value.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
 import { dockerDetails } from "./docker-form.ts";

@@ -2,10 +2,10 @@
 
 import type { ContainerEndpoint, ContainerView } from "../../../../agent/index.ts";
 import type { RequestedConfig } from "../../../docker/json/container/requested.ts";
-import { type JsonObject, bindingsJson, listOrNull, portKey } from "../../../docker/json/container/host-config.ts";
+import { bindingsJson, listOrNull, portKey } from "../../../docker/json/container/host-config.ts";
 import { exposedPorts } from "../../../docker/json/container/read-network.ts";
 import type { ContainerDetails, ListedPort } from "../../../docker/json/responses.ts";
-import { type Json, compact } from "../../../docker/json/value.ts";
+import { type JsonObject, type Json, compact } from "../../../docker/json/value.ts";
 
 /** Returns entries such as "80/tcp". */
 export function exposedOf({ config, imageConfig }: ContainerView, requested: RequestedConfig): string[] {

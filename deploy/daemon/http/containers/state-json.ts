@@ -2,9 +2,8 @@
 
 import type { ContainerState, HealthView } from "../../../../agent/index.ts";
 import { humanDuration } from "../../../../proto/base/units.ts";
-import type { JsonObject } from "../../../docker/json/container/host-config.ts";
 import type { ContainerDetails } from "../../../docker/json/responses.ts";
-import { type Json, isoTime } from "../../../docker/json/value.ts";
+import { type JsonObject, type Json, isoTime } from "../../../docker/json/value.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 

@@ -1,9 +1,9 @@
 // Converts a network's JSON from the form that the tsswarm CLI prints to the form that dockerd returns.
 
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
-import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { isEmpty } from "../../../docker/json/container/verbatim.ts";
-import { type Json, compact } from "../../../docker/json/value.ts";
+import { type JsonObject, type Json, compact } from "../../../docker/json/value.ts";
 import type { KnownNetwork } from "../../services/network-lookup.ts";
 
 /** Returns the fields that differ. */

@@ -7,7 +7,8 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { UPDATE_DEFAULTS } from "../../../docker/json/swarm/api-spec.ts";
-import { type JsonObject, valueAt, withValueAt } from "../../../docker/json/swarm/json-paths.ts";
+import { valueAt, withValueAt } from "../../../docker/json/swarm/json-paths.ts";
+import type { JsonObject } from "../../../docker/json/value.ts";
 import type { ApiRequest } from "../server/request.ts";
 import { isDockerCli } from "./pinned.ts";
 

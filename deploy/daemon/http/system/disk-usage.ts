@@ -2,7 +2,7 @@
 
 import { type AgentComponents, volumeMessage } from "../../../../agent/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import type { JsonObject } from "../../../docker/json/container/host-config.ts";
+import type { JsonObject } from "../../../docker/json/value.ts";
 import { imageSummaryJson } from "../../../docker/json/image.ts";
 import { volumeJson } from "../../../docker/json/volume.ts";
 import { sizedSummaries } from "../containers/list.ts";

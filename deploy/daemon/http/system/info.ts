@@ -6,10 +6,10 @@ import { machine as architecture } from "node:os";
 import type { RegistryClientOptions } from "../../../../agent/index.ts";
 import type { InfoResponse } from "../../../../proto/gen/local.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
-import { type JsonObject, listOrNull } from "../../../docker/json/container/host-config.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { RUNTIME } from "../../../docker/json/container/unsupported.ts";
 import { hostInfoJson } from "../../../docker/json/info.ts";
-import { isoTime } from "../../../docker/json/value.ts";
+import { type JsonObject, isoTime } from "../../../docker/json/value.ts";
 import { genericJson } from "../../../docker/json/spec.ts";
 
 import { STORAGE_DRIVER } from "../containers/inspect.ts";

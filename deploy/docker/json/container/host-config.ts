@@ -4,14 +4,12 @@ import { logConfigOf } from "../../../../proto/model/task/log-driver.ts";
 import type { PublishedPort } from "../../../../proto/gen/containers.ts";
 import { PortConfig } from "../../../../proto/gen/specs.ts";
 import { protocolName } from "../../../../proto/model/network/port.ts";
-import { type Json, compact } from "../value.ts";
+import { type Json, type JsonObject, compact } from "../value.ts";
 import type { RequestedConfig } from "./requested.ts";
 import { deviceRequestsJson } from "./device-requests.ts";
 import type { CreateRequest } from "./read-create.ts";
 import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
-
-export type JsonObject = Readonly<Record<string, Json>>;
 
 type Binding = Readonly<Record<"HostIp" | "HostPort", string>>;
 

@@ -24,10 +24,10 @@ import { VOLUME_DRIVER } from "../../../../proto/model/volume/volume.ts";
 import { VNI_OPTION } from "../network.ts";
 import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
 import { serviceSpecJson } from "../spec.ts";
-import { type Json, compact } from "../value.ts";
+import { type JsonObject, type Json, compact } from "../value.ts";
 import { apiSpecJson, apiTaskSpecJson, withInsertedDefaults } from "./api-spec.ts";
 import type { DockerForm } from "./docker-form.ts";
-import { type JsonObject, mergeJson, withValueAt } from "./json-paths.ts";
+import { mergeJson, withValueAt } from "./json-paths.ts";
 
 const PLUGINS: Json = Object.entries({
   Log: LOG_DRIVERS,

@@ -9,10 +9,10 @@ import { imageDigestOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../proto/model/objects.ts";
 import { Fields } from "../fields.ts";
 import { serviceSpecJson, taskSpecJson } from "../spec.ts";
-import type { Json } from "../value.ts";
+import type { JsonObject, Json } from "../value.ts";
 import { type DockerForm, currentEdits, decodeForm, editsBetween, encodeForm, withEdits } from "./docker-form.ts";
 import { reencoded } from "./go-struct.ts";
-import { type JsonObject, mergeJson, valueAt, withValueAt } from "./json-paths.ts";
+import { mergeJson, valueAt, withValueAt } from "./json-paths.ts";
 import { SERVICE_STRUCT, TASK_STRUCT } from "./service-struct.ts";
 
 /** A larger spec is stored without its form, so that the form never makes it exceed the managers' limit. */

@@ -3,8 +3,8 @@
 // spec without knowing about its form. Pure.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
-import type { Json } from "../value.ts";
-import { type JsonObject, isObject, valueAt, withValueAt } from "./json-paths.ts";
+import type { JsonObject, Json } from "../value.ts";
+import { isObject, valueAt, withValueAt } from "./json-paths.ts";
 
 /** `replaces` is the fingerprint of the stored value. Without `value`, the edit removes the key. */
 type Edit = readonly [path: readonly string[], replaces: number, value?: Json];

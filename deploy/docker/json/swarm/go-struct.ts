@@ -1,8 +1,7 @@
 // Describes a Go struct of Docker's API, and reproduces what decoding and encoding it again does to JSON. Pure.
 
 import { Fields } from "../fields.ts";
-import { type Json, compact } from "../value.ts";
-import type { JsonObject } from "./json-paths.ts";
+import { type JsonObject, type Json, compact } from "../value.ts";
 
 export interface Options {
   /** Keep the keys that the struct lacks, which are tsswarm's extensions. Go drops them. */

@@ -1,8 +1,6 @@
 // Reads, replaces and merges parts of immutable JSON. Pure.
 
-import type { Json } from "../value.ts";
-
-export type JsonObject = Readonly<Record<string, Json>>;
+import type { Json, JsonObject } from "../value.ts";
 
 export function isObject(json: unknown): json is JsonObject {
   return typeof json === "object" && json !== null && !Array.isArray(json);

@@ -132,7 +132,7 @@ test("rejects an invalid health check, OOM score or swap value by its field", ()
     checkContainer({ path: "task.container", value: { ...container, healthcheck: { test } } });
   };
   for (const test of [["NONE"], ["CMD", "a", "b"], ["CMD-SHELL", "a b"], ["CMD-SHELL", "a", "b"], []]) check(test);
-  // Docker accepts these too, and runs no check.
+  // Docker accepts these too.
   for (const test of [["NONE", "x"], ["CMD"], ["CMD-SHELL"], ["wget"], ["CMD", ""]]) check(test);
   assert.throws(() => check(["CMD", "a\0b"]), /task\.container\.healthcheck\.test/);
   const range = /task\.container\.oom_score_adj 1001 is not valid/;
