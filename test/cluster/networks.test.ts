@@ -111,11 +111,24 @@ test("an internal network reaches only its own services", async () => {
   const call = `timeout 2 nc ${lab.address("m1")} 2377 < /dev/null && echo connected; echo done`;
   assert.equal(await inside("sh", "-c", call), "done\n");
   assert.match((await lab.http("m1", `http://${lab.address("w1")}:8080/`)) ?? "", /^task: inner\./m);
-  assert.match(
-    await refused("service", "update", "-d", "--publish-add", "published=81,target=81,mode=host", "inner"),
-    /port 81 cannot be published with mode=host/,
-  );
-  await lab.remove("inner");
+
+  const hostPort = ["--publish", "published=81,target=80,mode=host", "--constraint", "node.hostname==w1"];
+  const created = await lab.tsswarm("m1", [
+    "service",
+    "create",
+    "-d",
+    "--name",
+    "hidden",
+    "--network",
+    "vault",
+    ...hostPort,
+    DEMO,
+  ]);
+  assert.match(created.stderr, /port 80 in mode host is not published: the service is only on internal networks/);
+  await lab.untilRunning("hidden", 1);
+  assert.match(await lab.run("exec", "hidden.1", "wget", "-qO-", "http://127.0.0.1/"), /^task: hidden\./m);
+  assert.equal(await lab.http("m1", `http://${lab.address("w1")}:81/`), undefined);
+  await lab.remove("inner", "hidden");
   assert.equal(await lab.run("network", "rm", "vault"), "vault\n");
 });
 
