@@ -3,18 +3,18 @@
 
 import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { LogReader, type NumberedLine, resumeLog, tryWatch } from "../../../native/index.ts";
+import { LogReader, type NumberedLine, resumeLog } from "../../../native/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notifier } from "../../../proto/base/notifier.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { LOG_FILE } from "../files.ts";
 import { type Collector, formatterOf } from "./collector.ts";
 import { type Connection, openConnection } from "./connection.ts";
+import { LogGrowth } from "./growth.ts";
 
 export interface ForwardingDeps {
   readonly clock: Clock;
@@ -56,9 +56,8 @@ export class Forwarding {
   readonly #deps: ForwardingDeps;
   readonly #dir: string;
   readonly #backoff: Backoff;
-  readonly #more = new Notifier();
+  readonly #growth = new LogGrowth();
   #progress: Progress;
-  #isEnded = false;
   #connection: Connection | undefined;
 
   constructor(deps: ForwardingDeps, dir: string, progress: Progress) {
@@ -74,8 +73,7 @@ export class Forwarding {
 
   /** Signals that the container has stopped writing. */
   end(): void {
-    this.#isEnded = true;
-    this.#more.raise();
+    this.#growth.end();
   }
 
   /** Resolves when the container has exited and its last line is sent, or on abort. Retries until then. */
@@ -113,7 +111,8 @@ export class Forwarding {
       this.#dropUntil(await reader.beginNear(this.#progress.line + 1));
       // Connect first, so that an absent collector costs no reading.
       if (this.#backoff.tries > 0) await this.#connect(signal);
-      while (await this.#round(reader, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
+      const drain = (): Promise<void> => this.#drain(reader, signal);
+      while (await this.#growth.round(this.#dir, drain, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
       await this.#connection?.end?.(signal);
       this.#progress = { ...this.#progress, isDone: true };
     } finally {
@@ -124,28 +123,14 @@ export class Forwarding {
     }
   }
 
-  /** Sends everything written so far and waits for more. Returns false at the end of the log. */
-  async #round(reader: LogReader, signal: AbortSignal): Promise<boolean> {
-    const isLast = this.#isEnded;
-    // Watch for one change only, because a container can make thousands per second.
-    const watcher = tryWatch(this.#dir, () => {
-      watcher?.close();
-      this.#more.raise();
-    });
-    try {
-      for (let records = await reader.next(); records !== undefined; records = await reader.next()) {
-        signal.throwIfAborted();
-        const lines = records
-          .filter((each) => each.kind === "line")
-          .filter(({ number }) => number > this.#progress.line);
-        if (lines.length === 0) continue;
-        while (lines.length > 0) await this.#send(takeRun(lines), signal);
-        await this.#trySave();
-      }
-      if (!isLast && watcher !== undefined) await this.#more.wait(signal);
-      return !isLast;
-    } finally {
-      watcher?.close();
+  /** Sends everything written so far. */
+  async #drain(reader: LogReader, signal: AbortSignal): Promise<void> {
+    for (let records = await reader.next(); records !== undefined; records = await reader.next()) {
+      signal.throwIfAborted();
+      const lines = records.filter((each) => each.kind === "line").filter(({ number }) => number > this.#progress.line);
+      if (lines.length === 0) continue;
+      while (lines.length > 0) await this.#send(takeRun(lines), signal);
+      await this.#trySave();
     }
   }
 

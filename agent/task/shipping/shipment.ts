@@ -2,10 +2,9 @@
 // never blocks. Lines that are rotated away before being sent are counted as lost.
 
 import { join } from "node:path";
-import { LogReader, type NumberedLine, tryWatch } from "../../../native/index.ts";
+import { LogReader, type NumberedLine } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { Notifier } from "../../../proto/base/notifier.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { type RedisWriter, newestRecord, retryWithRedis } from "../../../proto/model/redis/helpers.ts";
 import {
@@ -17,6 +16,7 @@ import {
   listingSeries,
 } from "../../../proto/model/redis/logs.ts";
 import { LOG_FILE } from "../../container/files.ts";
+import { LogGrowth } from "../../container/logs/growth.ts";
 import { type Cursor, readCursor, writeCursor } from "./cursor.ts";
 
 export interface ShipmentDeps extends RedisWriter {
@@ -36,10 +36,9 @@ export class Shipment {
   readonly #deps: ShipmentDeps;
   #dir: string;
   #cursor: Cursor;
-  #isEnded = false;
   /** The hour in which the task was last added to its service's listing. */
   #listedHour: number | undefined;
-  readonly #more = new Notifier();
+  readonly #growth = new LogGrowth();
   /** Held while the directory is in use, so that `moveTo` cannot change it. */
   readonly #dirLock = new Semaphore(1);
 
@@ -55,8 +54,7 @@ export class Shipment {
 
   /** Signals that the container has stopped writing. */
   end(): void {
-    this.#isEnded = true;
-    this.#more.raise();
+    this.#growth.end();
   }
 
   /** Continues in a directory that has hard links to the same files. */
@@ -83,7 +81,8 @@ export class Shipment {
     const reader = new LogReader({ follow: true, tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
     try {
       await this.#dirLock.run(() => reader.beginNear(this.#cursor.line + 1), signal);
-      while (await this.#round(reader, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
+      const drain = (): Promise<void> => this.#drain(reader, signal);
+      while (await this.#growth.round(this.#dir, drain, signal)) await this.#deps.clock.sleep(GATHER_MS, signal);
     } finally {
       await reader.close();
     }
@@ -102,27 +101,15 @@ export class Shipment {
     if (line > this.#cursor.line) this.#cursor = { ...this.#cursor, line, atMs: last.atMs };
   }
 
-  /** Sends everything written so far and waits for more. Returns false at the end of the log. */
-  async #round(reader: LogReader, signal: AbortSignal): Promise<boolean> {
-    const isLast = this.#isEnded;
-    // Watch for one change only, because a task can make thousands per second.
-    const watcher = tryWatch(this.#dir, () => {
-      watcher?.close();
-      this.#more.raise();
-    });
-    try {
-      for (;;) {
-        const records = await this.#dirLock.run(() => reader.next(), signal);
-        if (records === undefined) break;
-        const lines = records.filter((each) => each.kind === "line").filter(({ number }) => number > this.#cursor.line);
-        if (lines.length === 0) continue;
-        while (lines.length > 0) await this.#send(lines.splice(0, BATCH_LINES), signal);
-        await this.#save(signal);
-      }
-      if (!isLast && watcher !== undefined) await this.#more.wait(signal);
-      return !isLast;
-    } finally {
-      watcher?.close();
+  /** Sends everything written so far. */
+  async #drain(reader: LogReader, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const records = await this.#dirLock.run(() => reader.next(), signal);
+      if (records === undefined) break;
+      const lines = records.filter((each) => each.kind === "line").filter(({ number }) => number > this.#cursor.line);
+      if (lines.length === 0) continue;
+      while (lines.length > 0) await this.#send(lines.splice(0, BATCH_LINES), signal);
+      await this.#save(signal);
     }
   }
 
