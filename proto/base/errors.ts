@@ -50,3 +50,13 @@ export function errorText(error: unknown): string {
 export function invalid(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
+
+/** Returns undefined if `compute` throws InvalidArgument. */
+export function unlessInvalid<T>(compute: () => T): T | undefined {
+  try {
+    return compute();
+  } catch (error) {
+    if (isSwarmError(error, "InvalidArgument")) return undefined;
+    throw error;
+  }
+}

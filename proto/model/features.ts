@@ -233,7 +233,7 @@ export const DOCKER_PATHS: Feature = {
 };
 
 /** Until it can be stored, a service reads back as if `docker service create` had made it. */
-export const DOCKER_FORM: Feature = {
+const DOCKER_FORM: Feature = {
   level: 3,
   what: "the form in which a Docker client sent a service",
   fields: ["ServiceSpec.dockerForm?"],

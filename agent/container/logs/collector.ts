@@ -1,14 +1,10 @@
 // Describes where the journald and syslog drivers send a container's lines, and formats the lines as Docker does.
 
 import type { NumberedLine } from "../../../native/index.ts";
+import { unlessInvalid } from "../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
 import type { LogConfig } from "../../../proto/gen/specs.ts";
-import {
-  type LoggedContainer,
-  logAttributes,
-  logTag,
-  unlessInvalid,
-} from "../../../proto/model/task/log-attributes.ts";
+import { type LoggedContainer, logAttributes, logTag } from "../../../proto/model/task/log-attributes.ts";
 import { type SyslogSettings, syslogSettings } from "../../../proto/model/task/log-syslog.ts";
 
 /** It is stored with the log, which can outlive the container. */

@@ -1,6 +1,6 @@
 // The log options tag, labels and env, which describe a container in each of its log lines.
 
-import { invalid, isSwarmError } from "../../base/errors.ts";
+import { invalid, unlessInvalid } from "../../base/errors.ts";
 import { isValidPattern, matchingTexts } from "../../base/go-pattern.ts";
 import { compileFileTemplateText } from "../../base/template.ts";
 import type { LogConfig } from "../../gen/specs.ts";
@@ -98,13 +98,4 @@ function renderTag(tag: string, container: LoggedContainer): string {
 function checkPattern(pattern: string): void {
   if (!isValidPattern(pattern)) throw invalid("invalid or unsupported regular expression");
   if (matchingTexts(SAMPLE_KEYS, [pattern], MATCH_MS_MAX) === undefined) throw invalid(TIMED_OUT);
-}
-
-export function unlessInvalid<T>(compute: () => T): T | undefined {
-  try {
-    return compute();
-  } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) return undefined;
-    throw error;
-  }
 }

@@ -2,7 +2,7 @@
 // nodes render them.
 
 import { cached } from "../../base/cached.ts";
-import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { SwarmError, unlessInvalid } from "../../base/errors.ts";
 import { type Template, compileFileTemplateText } from "../../base/template.ts";
 
 /** The data available to a template. */
@@ -58,12 +58,8 @@ export function checkTemplateFields({ fields }: Template): void {
 
 /** Lists the fields that the text reads, such as "Task.Slot". An invalid template reads none. */
 export function templateFieldsOf(text: string): readonly string[] {
-  try {
-    return isTemplate(text) ? compile(text).fields.map((path) => path.join(".")) : [];
-  } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) return [];
-    throw error;
-  }
+  if (!isTemplate(text)) return [];
+  return unlessInvalid(() => compile(text).fields.map((path) => path.join("."))) ?? [];
 }
 
 /** Whether `field` is `parent` or below it. The empty name stands for the entire context. */

@@ -12,6 +12,7 @@ import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { apiSpecJson } from "../../../docker/json/swarm/api-spec.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
+import { isObject } from "../../../docker/json/swarm/json-paths.ts";
 
 interface Versions<T> {
   readonly stored: T;
@@ -74,10 +75,6 @@ function comparable(value: unknown, name: string): unknown {
 
 function withSortedKeys(_key: string, value: unknown): unknown {
   return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Clients shorten docker.io/library/web to web:latest. */

@@ -10,6 +10,7 @@ import { jsonList } from "../server/json-list.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { Backend, Routes } from "../route.ts";
 import { loggedTask } from "./logged-tasks.ts";
+import { networksById } from "./networks-by-id.ts";
 import { upToDate } from "./progress.ts";
 import { contextOf } from "./task-context.ts";
 
@@ -17,10 +18,8 @@ export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
   "GET /tasks/{ref}": async (request, backend) => {
     const task = normalizeTask(await find(request, backend));
-    const context = await contextOf([{ key: "service", values: [task.serviceId] }], request, backend);
-    return json(
-      request.query.boolean("tsswarm-form") ? ownTaskJson(task, context.networks) : apiTaskJson(task, context),
-    );
+    if (request.query.boolean("tsswarm-form")) return json(ownTaskJson(task, await networksById(request, backend)));
+    return json(apiTaskJson(task, await contextOf([{ key: "service", values: [task.serviceId] }], request, backend)));
   },
 };
 
