@@ -18,7 +18,7 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { VOLUMES_MAX, checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume/volume.ts";
 import { VolumeContent } from "./content.ts";
-import { DATA, type VolumeRecord, checkDataIsNoLink, hasDataDir, createVolumeDir, readVolume } from "./record.ts";
+import { DATA, type VolumeRecord, hasDataDir, createVolumeDir, readVolume } from "./record.ts";
 import { type Removal, VolumeRemovals } from "./removals.ts";
 import { directoryBytes } from "./size.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
@@ -303,7 +303,6 @@ export class LocalVolumes {
   async #prepare(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
     const record = await this.#ensure(use, owner);
     const path = this.#path(use.name);
-    await checkDataIsNoLink(path);
     await this.#content.mount(record, path, signal);
     const { image, subpath = "" } = use;
     await this.#content.fill(record, { path, scratch: this.#temporary(), image, subpath }, signal);

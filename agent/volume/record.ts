@@ -1,10 +1,9 @@
 // A volume on disk: a directory with `_data`, which containers mount, and the metadata in `volume.json`. It is created
 // atomically.
 
-import { mkdir, readFile, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
 
 export interface VolumeRecord {
   readonly name: string;
@@ -51,22 +50,6 @@ export async function hasDataDir(path: string): Promise<boolean> {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
     throw error;
   }
-}
-
-/**
- * Throws FailedPrecondition if `_data` is a symlink, which would give a container any directory of the host. It lists
- * the parent, because a stat of `_data` would wait for a file server that is mounted there.
- */
-export async function checkDataIsNoLink(path: string): Promise<void> {
-  const entries = await readdir(path, { withFileTypes: true }).catch((error: unknown) => {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  });
-  if (entries.some((entry) => entry.name === DATA && entry.isSymbolicLink()))
-    throw new SwarmError(
-      "FailedPrecondition",
-      `${join(path, DATA)} is a symbolic link: replace it with a directory, and move or bind-mount the data there`,
-    );
 }
 
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */

@@ -128,10 +128,12 @@ test("the logs are read-only even in a writable bind", async () => {
   );
 });
 
-test("a volume whose _data is a symlink is not mounted", async () => {
-  const dir = await createVolume("linked");
+test("a volume whose _data was moved to another disk and linked keeps its data", async () => {
+  const [dir, moved] = [await createVolume("linked"), join(bed.base, "other-disk")];
   rmSync(dir, { recursive: true });
-  symlinkSync(data, dir);
+  mkdirSync(moved);
+  writeFileSync(join(moved, "rows"), "kept");
+  symlinkSync(moved, dir);
   const mounts = [Mount.create({ type: Mount_Type.VOLUME, source: "linked", target: "/v" })];
-  await assert.rejects(run("true", { container: { mounts } }), /linked\/_data is a symbolic link/);
+  assert.match(await exec(await run("exec sleep 600", { container: { mounts } }), "cat", "/v/rows"), /^kept/);
 });
