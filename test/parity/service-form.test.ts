@@ -36,25 +36,15 @@ test("the CLI keeps the form, and an unchanged stack deploy remains unchanged", 
   assert.partialDeepStrictEqual(apiSpecJson(cluster.service("shop_web").spec), WINDOW);
 });
 
-test("an unset order stays unset when its read-back is returned, and is set by a new spec", async () => {
+test("stop-first is stored even if it is all that a client sets, and no task is replaced", async () => {
   const cluster = await ServiceCluster.start();
   await cluster.create("api", { api: { UpdateConfig: { Parallelism: 2 } } });
-  const inspected = apiSpecJson(cluster.service("shop_web").spec);
-  assert.partialDeepStrictEqual(inspected, { UpdateConfig: { Order: "stop-first" } });
-  await cluster.updateThroughApi({ api: inspected });
-  assert.equal(cluster.spec.update.order, undefined);
-  assert.match(cluster.warnings, /update order stays unset.*--update-order stop-first/);
-  await cluster.updateThroughApi({ api: { UpdateConfig: { Parallelism: 2, Order: "stop-first" } } });
+  const { spec, specVersion } = cluster.service("shop_web");
+  assert.equal(spec.update.order, undefined);
+  assert.partialDeepStrictEqual(apiSpecJson(spec), { UpdateConfig: { Order: "stop-first" } });
+  await cluster.updateThroughApi({ api: apiSpecJson(spec) });
   assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
-});
-
-test("stop-first takes effect in update settings that a client has read and edited", async () => {
-  const cluster = await ServiceCluster.start();
-  await cluster.create("api", { api: { UpdateConfig: { Parallelism: 2 } } });
-  const UpdateConfig = { Parallelism: 1, Order: "stop-first" };
-  await cluster.updateThroughApi({ api: { ...apiSpecJson(cluster.service("shop_web").spec), UpdateConfig } });
-  assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
-  assert.doesNotMatch(cluster.warnings, /order/);
+  assert.equal(cluster.service("shop_web").specVersion, specVersion);
 });
 
 for (const frontEnd of ["cli", "stack"] as const)

@@ -1,8 +1,8 @@
-// An unset update order reads back as stop-first, as in Docker, although a drain treats the two differently. This keeps
-// a client that returns what it read from setting the order by accident, and lets others set it on purpose.
+// An unset update order reads back as stop-first, as in Docker, although a drain treats the two differently. A requested
+// stop-first is always stored, because ignoring it could run two tasks at once. The Docker CLI returns what it read with
+// every update, so it is shown an empty order.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
-import type { UpdateConfig } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { Fields } from "../../../docker/json/fields.ts";
@@ -33,31 +33,14 @@ export function withoutPlaceholder(body: Fields, request: ApiRequest): Fields {
   return isReturned ? Fields.of({ ...body.json, UpdateConfig: undefined }) : body;
 }
 
-interface Update {
-  readonly request: ApiRequest;
-  readonly body: Fields;
-  readonly requested: NormalizedServiceSpec;
-  readonly stored: NormalizedServiceSpec;
-}
-
-/**
- * Applies the requested orders, except in settings that were returned as they were read, so that returning a spec
- * changes nothing. Every spec that was read back has a `Runtime`.
- */
+/** Applies the requested orders. They can equal what the client read, which `changedSpec` takes for no change. */
 export function withRequestedOrders(
   spec: NormalizedServiceSpec,
-  { body, request, requested, stored }: Update,
+  requested: NormalizedServiceSpec,
 ): NormalizedServiceSpec {
-  const mayBeEcho = body.object("TaskTemplate").string("Runtime") !== "" && !isDockerCli(request);
-  const ordered = (key: "update" | "rollback"): UpdateConfig =>
-    mayBeEcho && equalValues(spec[key], stored[key]) ? spec[key] : { ...spec[key], order: requested[key].order };
-  return { ...spec, update: ordered("update"), rollback: ordered("rollback") };
-}
-
-/** A client that set only stop-first cannot be told from an echo. Drains ignore the rollback order. */
-export function orderWarnings(spec: NormalizedServiceSpec, { requested }: Pick<Update, "requested">): string[] {
-  if (spec.update.order === requested.update.order) return [];
-  return [
-    `the update order stays unset, because UpdateConfig was returned as it was read, so a drain may start a new task before the old one stops: to set it, run "tsswarm service update --update-order stop-first ${spec.name}", or omit TaskTemplate.Runtime`,
-  ];
+  return {
+    ...spec,
+    update: { ...spec.update, order: requested.update.order },
+    rollback: { ...spec.rollback, order: requested.rollback.order },
+  };
 }

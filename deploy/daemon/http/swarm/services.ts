@@ -26,7 +26,7 @@ import type { Backend, Routes } from "../route.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
-import { orderWarnings, withRequestedOrders, withUnsetOrders, withoutPlaceholder } from "./orders.ts";
+import { withRequestedOrders, withUnsetOrders, withoutPlaceholder } from "./orders.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
@@ -86,8 +86,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
   const changed = changedSpec({ stored, requested: withKnownSeccomp(requested, { stored, version: request.version }) });
-  const ordered = withRequestedOrders(changed, { request, body, requested, stored });
-  const ofOrder = orderWarnings(ordered, { requested });
+  const ordered = withRequestedOrders(changed, requested);
   const { spec, warnings: ofImage } = await withImagePinned(ordered, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
   const offered = await offerRequestCredentials(spec, request, backend);
@@ -105,7 +104,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
     },
     request,
   );
-  return json({ Warnings: orNull([...ignored, ...ofOrder, ...ofImage, ...offered.warnings, ...warnings]) });
+  return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
 }
 
 async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiResponse> {

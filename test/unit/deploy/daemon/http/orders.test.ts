@@ -4,16 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Query } from "../../../../../deploy/daemon/http/server/query.ts";
 import type { ApiRequest } from "../../../../../deploy/daemon/http/server/request.ts";
-import {
-  withRequestedOrders,
-  withUnsetOrders,
-  withoutPlaceholder,
-} from "../../../../../deploy/daemon/http/swarm/orders.ts";
+import { withUnsetOrders, withoutPlaceholder } from "../../../../../deploy/daemon/http/swarm/orders.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
 import { valueAt } from "../../../../../deploy/docker/json/swarm/json-paths.ts";
 import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
-import { UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
 
 const [CLI, SDK] = ["Docker-Client/28.5.2 (linux)", "docker-sdk-python/7.1.0"];
 const UNORDERED = readServiceSpec(Fields.of({ UpdateConfig: { Parallelism: 2 } }));
@@ -26,18 +21,6 @@ test("an unset order is empty only where the Docker CLI reads a service to updat
     valueAt(withUnsetOrders({ Spec: apiSpecJson(UNORDERED) }, UNORDERED, request), ["Spec", "UpdateConfig", "Order"]);
   const requests = [requestOf(CLI), requestOf(CLI, "insertDefaults=true"), requestOf(SDK)];
   assert.deepEqual(requests.map(orderFor), ["", "stop-first", "stop-first"]);
-});
-
-test("stop-first in a returned spec is a request from the Docker CLI, and an echo from other clients", () => {
-  const body = Fields.of(apiSpecJson(UNORDERED));
-  const orderFrom = (agent: string): unknown =>
-    withRequestedOrders(UNORDERED, {
-      request: requestOf(agent),
-      body,
-      requested: readServiceSpec(body),
-      stored: UNORDERED,
-    }).update.order;
-  assert.deepEqual([CLI, SDK].map(orderFrom), [UpdateConfig_Order.STOP_FIRST, undefined]);
 });
 
 test("the Docker CLI gets update settings without an order to change, and unchanged ones are not stored", () => {
