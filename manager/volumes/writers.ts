@@ -2,6 +2,7 @@
 // time limit. A down node cannot report that its tasks have exited, so they count as exited only for a task that starts
 // elsewhere.
 
+import { cleanPath } from "../../proto/base/path.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
@@ -106,7 +107,8 @@ function candidatesOf(
 function keysOf(mount: Mount, task: NormalizedTask): readonly string[] {
   return [mount.source, mount.volumeOptions["device"] ?? ""]
     .filter((source) => source !== "")
-    .map((source) => mountSourceForSlot({ ...mount, source }, task));
+    .map((source) => mountSourceForSlot({ ...mount, source }, task))
+    .map((source) => (source.startsWith("/") ? cleanPath(source) : source));
 }
 
 /** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */

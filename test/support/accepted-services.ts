@@ -34,6 +34,10 @@ export const ACCEPTED_SERVICES: Readonly<Record<string, Accepted>> = {
     change: container({ Hosts: ["db:10.0.0.7"] }),
     warning: /^host entry "db:10\.0\.0\.7" has no effect/,
   },
+  'a mount with ".."': {
+    change: container({ Mounts: [{ Type: "bind", Source: "/srv/app/../db", Target: "/a/../b", ReadOnly: true }] }),
+    isNew: true,
+  },
   "an empty label key and a long value": { change: { Labels: { "": "", rule: "x".repeat(5_000) } } },
   "a health check without CMD": {
     change: container({ Healthcheck: { Test: ["curl", "localhost"] } }),

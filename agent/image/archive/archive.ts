@@ -5,6 +5,7 @@ import { open, type FileHandle } from "node:fs/promises";
 import { decompress, CHUNK_BYTES, TAR_LIMITS, TarReader, type TarEntry } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { cleanPath } from "../../../proto/base/path.ts";
 import { invalidImage, DOCUMENT_BYTES_MAX } from "../image-config.ts";
 
 /** Limit on an archive's members. An image has a few per layer. */
@@ -128,10 +129,5 @@ export class Archive {
 
 /** Normalizes "./a//b/../c" to "a/c", because archives spell member names in several ways. */
 function memberName(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return parts.join("/");
+  return cleanPath(path).slice(1);
 }

@@ -1,6 +1,7 @@
-// Validates mounts: options must match the type, paths must be absolute without "..", and targets must be unique.
+// Validates mounts: options must match the type, paths must be absolute, and targets must be unique.
 
 import { errorText } from "../../../proto/base/errors.ts";
+import { cleanPath } from "../../../proto/base/path.ts";
 import { Mount_Type, type Mount } from "../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
@@ -30,7 +31,7 @@ export function checkMounts(field: Field<readonly Mount[]>): void {
   checkList(field, MOUNTS_MAX, checkMount);
   checkUnique(
     field,
-    (mount) => tidyPath(mount.target),
+    (mount) => cleanPath(mount.target),
     (target) => `Duplicate mount point: ${target}`,
   );
 }
@@ -38,7 +39,8 @@ export function checkMounts(field: Field<readonly Mount[]>): void {
 function checkMount({ path, value: mount }: Field<Mount>): void {
   checkEnum({ path: `${path}.type`, value: mount.type }, Mount_Type);
   checkPath({ path: `${path}.target`, value: mount.target });
-  if (tidyPath(mount.target) === "/") throw fieldError(`${path}.target`, "a mount cannot replace the container's root");
+  if (cleanPath(mount.target) === "/")
+    throw fieldError(`${path}.target`, "a mount cannot replace the container's root");
   checkOwnOptions({ path, value: mount });
   if (mount.type === Mount_Type.BIND) checkBind({ path, value: mount });
   else if (mount.type === Mount_Type.VOLUME) checkVolume({ path, value: mount });
@@ -135,12 +137,7 @@ function checkPath(field: Field<string>): void {
   checkText(field, PATH_LENGTH_MAX);
   if (!field.value.startsWith("/")) throw invalidField(field, "it must be an absolute path");
   checkTemplateField(field);
-  if (field.value.split("/").includes("..")) throw invalidField(field, 'a path must not contain ".."');
-}
-
-function tidyPath(path: string): string {
-  return `/${path
-    .split("/")
-    .filter((part) => part !== "" && part !== ".")
-    .join("/")}`;
+  // It could cancel the part that gives each slot its own data.
+  if (isTemplate(field.value) && field.value.split("/").includes(".."))
+    throw invalidField(field, 'a path with a template must not contain ".."');
 }

@@ -1,6 +1,7 @@
 // The paths that an image declares with VOLUME, and whether a container's mounts cover them. A path that is not covered gets an anonymous
 // volume, which is removed with its task.
 
+import { cleanPath } from "../../base/path.ts";
 import { type ImageVolumes, type Mount, Mount_Type } from "../../gen/specs.ts";
 
 /** Equal to the limit on a service's mounts. */
@@ -25,7 +26,7 @@ export function uncoveredPaths(mounts: readonly Mount[], paths: readonly string[
 
 /** The paths whose data ends up in an anonymous volume, whether implicit or mounted explicitly. */
 export function anonymousPaths(mounts: readonly Mount[], paths: readonly string[]): readonly string[] {
-  const deepestFirst = mounts.toSorted((a, b) => absolute(b.target).length - absolute(a.target).length);
+  const deepestFirst = mounts.toSorted((a, b) => cleanPath(b.target).length - cleanPath(a.target).length);
   return absolutePaths(paths).filter((path) => {
     const mount = deepestFirst.find((each) => covers(each, path));
     return mount === undefined || (mount.type === Mount_Type.VOLUME && mount.source === "");
@@ -33,21 +34,12 @@ export function anonymousPaths(mounts: readonly Mount[], paths: readonly string[
 }
 
 function covers({ readOnly, target, type }: Mount, path: string): boolean {
-  const mountPath = absolute(target);
+  const mountPath = cleanPath(target);
   return path === mountPath || (type === Mount_Type.VOLUME && !readOnly && path.startsWith(`${mountPath}/`));
 }
 
 function absolutePaths(paths: readonly string[]): readonly string[] {
-  return [...new Set(paths.map(absolute))];
-}
-
-function absolute(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
+  return [...new Set(paths.map(cleanPath))];
 }
 
 function memberOf(value: unknown, key: string): unknown {

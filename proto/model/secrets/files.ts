@@ -1,5 +1,6 @@
 // Shared definitions for secrets and configs ("files"): their kinds, size limits and paths in the container.
 
+import { cleanPath } from "../../base/path.ts";
 import { FileKind } from "../../gen/files.ts";
 import type { ContainerSpec, FileReference } from "../../gen/specs.ts";
 
@@ -33,10 +34,5 @@ export function describeFileReferences(container: ContainerSpec, noun: FileKindN
 
 /** The normalized absolute path in the container. */
 export function targetPath(noun: FileKindName, { name, target }: FileReference): string {
-  const steps = noun === "secret" && !target.startsWith("/") ? ["run", "secrets"] : [];
-  for (const step of (target || name).split("/")) {
-    if (step === "..") steps.pop();
-    else if (step !== "" && step !== ".") steps.push(step);
-  }
-  return `/${steps.join("/")}`;
+  return cleanPath(`${noun === "secret" && !target.startsWith("/") ? "/run/secrets" : ""}/${target || name}`);
 }

@@ -17,6 +17,8 @@ export const NEWER_VALUES: Readonly<Record<string, (spec: ServiceSpec) => boolea
   "a driver option on a service's network": ({ task }) =>
     task?.networks.some(({ driverOptions }) => Object.keys(driverOptions).length > 0),
   [`publishing more than ${FEW_PORTS_MAX} ports`]: ({ endpoint }) => (endpoint?.ports.length ?? 0) > FEW_PORTS_MAX,
+  'a mount path with ".."': ({ task }) =>
+    task?.container?.mounts.some(({ source, target }) => `${source}/${target}`.split("/").includes("..")),
   'the rollback failure action "rollback"': ({ rollback }) =>
     rollback?.failureAction === UpdateConfig_FailureAction.ROLLBACK,
 };

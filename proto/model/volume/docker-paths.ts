@@ -1,6 +1,7 @@
 // Decides which binds of Docker's data directory stand for tsswarm's volumes and logs, and explains it to the user.
 // Specs store the path as written. Each node resolves it (agent/container/docker-paths.ts).
 
+import { cleanPath } from "../../base/path.ts";
 import { type ContainerSpec, type Mount, Mount_Type } from "../../gen/specs.ts";
 
 /** The container label that chooses: "mapped" or "literal". A label can be set with any Docker client. */
@@ -87,11 +88,5 @@ function bindWarning(mount: Mount, choice: string | undefined): string | undefin
 
 /** The normalized source. Empty unless it is a bind. */
 function hostPathOf({ source, type }: Mount): string {
-  if (type !== Mount_Type.BIND) return "";
-  const parts: string[] = [];
-  for (const part of source.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
+  return type === Mount_Type.BIND ? cleanPath(source) : "";
 }

@@ -1,6 +1,7 @@
 // Reads a container's mounts from the four fields that can define them: Mounts, Binds, Tmpfs and Volumes.
 
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { cleanPath } from "../../../../proto/base/path.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { checkTmpfsOptions, parseTmpfs } from "../../../../proto/model/volume/tmpfs.ts";
 import { checkVolumeDriver, checkVolumeName } from "../../../../proto/model/volume/volume.ts";
@@ -71,13 +72,9 @@ function checkSource({ image, type, source, target, volumeSubpath }: Mount): voi
 
 export function cleanTarget(target: string): string {
   if (!isAbsolute(target)) throw invalid(`invalid mount path: '${target}' mount path must be absolute`);
-  const parts: string[] = [];
-  for (const part of target.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  if (parts.length === 0) throw invalid("invalid specification: destination can't be '/'");
-  return `/${parts.join("/")}`;
+  const clean = cleanPath(target);
+  if (clean === "/") throw invalid("invalid specification: destination can't be '/'");
+  return clean;
 }
 
 function isAbsolute(path: string): boolean {

@@ -150,6 +150,20 @@ for (const mount of [local("data"), NFS])
     assert.equal(cluster.running("again").length, 1);
   });
 
+for (const source of ["/srv/app/../db", "/srv//db/"])
+  test(`a bind of ${source} waits for a removed service's task to leave /srv/db`, () => {
+    const cluster = new VolumeCluster("upgraded");
+    cluster.start("db", [bind("/srv/db")]);
+    cluster.stubborn.add("db");
+    cluster.removeService("db");
+    cluster.createService("again", specOf("again", [bind(source)]));
+    cluster.settle();
+    assert.deepEqual(cluster.running("again"), []);
+    cluster.stubborn.clear();
+    cluster.settle();
+    assert.equal(cluster.running("again").length, 1);
+  });
+
 test("a task that was told to stop while its home was down ends before the next one starts there", () => {
   const cluster = new VolumeCluster();
   const { nodeId } = cluster.start("db", [local("data")]);
