@@ -4,8 +4,8 @@
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { Mount_Type } from "../../proto/gen/specs.ts";
+import { errorText, unlessInvalid } from "../../proto/base/errors.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isBlockDevice } from "../../proto/model/volume/volume.ts";
 import { CLEANUP_TIMEOUT_MS } from "../container/unit.ts";
@@ -17,16 +17,10 @@ const RETRY_MS = 2_000;
 /** An existing volume uses the options that it was created with, not those in the service. */
 export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTask): boolean {
   if (!task.spec.container.mounts.some(({ type }) => type === Mount_Type.VOLUME)) return false;
-  try {
-    return expandTask(task, node).spec.container.mounts.some(
-      ({ source, type, volumeOptions }) =>
-        type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(source) ?? volumeOptions),
-    );
-  } catch (error) {
-    // Such a task is rejected before anything is mounted.
-    if (isSwarmError(error, "InvalidArgument")) return false;
-    throw error;
-  }
+  // A task with an invalid template or option is rejected before anything is mounted.
+  const isBlock = ({ source, type, volumeOptions }: Mount): boolean =>
+    type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(source) ?? volumeOptions);
+  return unlessInvalid(() => expandTask(task, node).spec.container.mounts.some(isBlock)) ?? false;
 }
 
 /**

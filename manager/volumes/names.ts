@@ -1,7 +1,7 @@
 // Finds the services that reference a volume on a node, whether or not a task uses it now. Templates are expanded for
 // that node.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { unlessInvalid } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { type NormalizedNode, type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
@@ -89,13 +89,8 @@ function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Na
 }
 
 function filledIn(source: string, info: TemplateContext): readonly string[] {
-  try {
-    return [renderTemplate(source, info)];
-  } catch (error) {
-    // The node rejects such a task, so it has no volume.
-    if (isSwarmError(error, "InvalidArgument")) return [];
-    throw error;
-  }
+  // The node rejects a task whose template fails, so it has no volume.
+  return unlessInvalid(() => [renderTemplate(source, info)]) ?? [];
 }
 
 /** Whether the name consists of the parts joined by one slot number. */

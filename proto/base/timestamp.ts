@@ -1,7 +1,7 @@
 // Parses and formats timestamps: Docker's forms (RFC 3339, Unix seconds, relative durations) and times of day. Local
 // time follows the process's TZ.
 
-import { SwarmError, isSwarmError } from "./errors.ts";
+import { SwarmError, unlessInvalid } from "./errors.ts";
 import { parseDuration } from "./units.ts";
 
 const MINUTE_MS = 60_000;
@@ -73,10 +73,5 @@ function mostRecentTimeOfDay(text: string, nowMs: number): number | undefined {
 function ago(text: string, nowMs: number): number | undefined {
   if (text === "now") return nowMs;
   const inHours = text.replace(/^-/, "").replace(/^(\d+(?:\.\d+)?)d/, (_, days: string) => `${Number(days) * 24}h`);
-  try {
-    return nowMs - parseDuration(inHours);
-  } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) return undefined;
-    throw error;
-  }
+  return unlessInvalid(() => nowMs - parseDuration(inHours));
 }

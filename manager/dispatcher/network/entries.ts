@@ -1,6 +1,6 @@
 // Converts stored objects to network table entries, which hold only what agents need. Pure.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { unlessInvalid } from "../../../proto/base/errors.ts";
 import type {
   EndpointEntry,
   NetworkAlias,
@@ -166,13 +166,9 @@ export function endpointEntry(
 }
 
 function hostnameOn(task: NormalizedTask, { description }: NormalizedNode): string {
-  try {
-    return hostnameOf(task, { ...description, platform: description.platform ?? { architecture: "", os: "" } });
-  } catch (error) {
-    // The node rejects such a task and reports the reason.
-    if (isSwarmError(error, "InvalidArgument")) return "";
-    throw error;
-  }
+  const platform = description.platform ?? { architecture: "", os: "" };
+  // The node rejects a task whose template fails, and reports the reason.
+  return unlessInvalid(() => hostnameOf(task, { ...description, platform })) ?? "";
 }
 
 export function attachmentEntry(attachment: NormalizedAttachment, node: NormalizedNode | undefined): EndpointEntry {

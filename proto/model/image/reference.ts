@@ -1,7 +1,7 @@
 // Parses and formats image references with Docker's grammar (distribution/reference) and defaults (docker.io, library/,
 // latest). `web:1` is parsed as docker.io/library/web:1 and printed in the familiar form `web:1`.
 
-import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { SwarmError, unlessInvalid } from "../../base/errors.ts";
 
 /** A validated reference with defaults applied. */
 export interface ImageReference {
@@ -99,12 +99,7 @@ export function tagOfImage(image: string): string | undefined {
 
 function referenceOfImage(image: string): ImageReference | undefined {
   if (image.startsWith("sha256:")) return undefined;
-  try {
-    return parseImageReference(image);
-  } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) return undefined;
-    throw error;
-  }
+  return unlessInvalid(() => parseImageReference(image));
 }
 
 /** The short form, "web:1" or "web@sha256:...", which parses back to the same reference. */

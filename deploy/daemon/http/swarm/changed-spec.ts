@@ -3,7 +3,7 @@
 // the differences are applied to the stored spec.
 
 import { isDeepStrictEqual } from "node:util";
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { unlessInvalid } from "../../../../proto/base/errors.ts";
 import type { ContainerSpec, Placement } from "../../../../proto/gen/specs.ts";
 import { fullReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../proto/model/objects.ts";
@@ -79,13 +79,9 @@ function withSortedKeys(_key: string, value: unknown): unknown {
 
 /** Clients shorten docker.io/library/web to web:latest. */
 function fullImage(container: ContainerSpec): string {
-  try {
-    return fullReference(parseImageReference(imageWithDigest(container)));
-  } catch (error) {
-    if (!isSwarmError(error, "InvalidArgument")) throw error;
-    // An image ID, or an invalid reference that the managers will reject.
-    return imageWithDigest(container);
-  }
+  const image = imageWithDigest(container);
+  // It may be an image ID, or an invalid reference that the managers will reject.
+  return unlessInvalid(() => fullReference(parseImageReference(image))) ?? image;
 }
 
 /** Docker uses one list for both the platforms that the user requested and those that the image supports. */
