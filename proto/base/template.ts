@@ -14,6 +14,8 @@ export interface Template {
    * results are not listed.
    */
   readonly fields: readonly (readonly string[])[];
+  /** The same, continued through `index` with constant keys: `index .Task "ID"` reads ["Task", "ID"]. */
+  readonly indexedFields: readonly (readonly string[])[];
 }
 
 const STEPS_MAX = 1_000_000;
@@ -27,5 +29,9 @@ export function compileTemplate(text: string): Template {
 export function compileFileTemplateText(text: string, more: Functions): Template {
   const parsed = parseTemplate(text, { ...FUNCTIONS, ...more });
   const template = (value: unknown, steps = STEPS_MAX): string => renderParsed(parsed, value, steps);
-  return Object.assign(template, { fields: referencedFields(parsed.nodes) });
+  const paths = referencedFields(parsed.nodes);
+  return Object.assign(template, {
+    fields: paths.map(({ fields }) => fields),
+    indexedFields: paths.map(({ fields, keys }) => [...fields, ...keys]),
+  });
 }

@@ -59,7 +59,7 @@ export function checkTemplateFields({ fields }: Template): void {
 /** Lists the fields that the text reads, such as "Task.Slot". An invalid template reads none. */
 export function templateFieldsOf(text: string): readonly string[] {
   if (!isTemplate(text)) return [];
-  return unlessInvalid(() => compile(text).fields.map((path) => path.join("."))) ?? [];
+  return unlessInvalid(() => compile(text).indexedFields.map((path) => path.join("."))) ?? [];
 }
 
 /** Whether `field` is `parent` or below it. The empty name stands for the entire context. */

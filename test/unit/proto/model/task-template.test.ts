@@ -7,7 +7,7 @@ import { type TemplateContext, checkTemplate, renderTemplate } from "../../../..
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { makeTask, taskId } from "../../../support/tasks.ts";
-import { isPerSlot, storageKindOf } from "../../../../proto/model/volume/storage.ts";
+import { isPerNode, isPerSlot, storageKindOf } from "../../../../proto/model/volume/storage.ts";
 import { INVALID_TEMPLATES, TEMPLATES } from "../../../support/templates.ts";
 
 const FACTS: TemplateContext = {
@@ -69,6 +69,23 @@ test("a volume's name belongs to a slot or a task however its template reads the
   assert.equal(storageKindOf(volume("{{with .Task}}{{.ID}}{{end}}")), "none");
   assert.equal(storageKindOf(volume("db{{/* not .Task.ID */}}")), "local");
   assert.equal(isPerSlot(volume("{{.Service.Name}}")), false);
+});
+
+test("index with constant keys reads a field, and with a computed key may read the slot", () => {
+  const analyze = (text: string) => {
+    const mount = Mount.create({ type: Mount_Type.VOLUME, source: `data-${text}` });
+    return [isPerSlot(mount), isPerNode(mount), storageKindOf(mount)];
+  };
+  for (const [indexed, plain] of [
+    ['{{index .Task "ID"}}', "{{.Task.ID}}"],
+    ['{{"Name" | index .Task}}', "{{.Task.Name}}"],
+    ['{{(index . "Task").ID}}', "{{.Task.ID}}"],
+    ['{{index . "Node" "ID"}}', "{{.Node.ID}}"],
+    ['{{index .Task "Slot"}}', "{{.Task.Slot}}"],
+    ["{{index .Task .Service.Labels.key}}", "{{.Task.Slot}}"],
+  ] as const)
+    assert.deepEqual(analyze(indexed), analyze(plain), indexed);
+  checkTemplate('{{index .Task "Missing"}}');
 });
 
 test("rejects an unknown field by name, and an invalid template", () => {
