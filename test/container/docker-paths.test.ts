@@ -75,6 +75,18 @@ test("its subdirectories and paths in them are mapped, also for copying from a s
   assert.deepEqual(readdirSync(join(state, "volumes/.users")), ["abc"]);
 });
 
+test("a copy from a stopped container does not see the volume store's bookkeeping, or the container's tmpfs", async () => {
+  const mounts = [bind(""), bind("/volumes", "/v"), Mount.create({ type: Mount_Type.TMPFS, target: "/scratch" })];
+  const container = await create("true", { container: { mounts } });
+  await using root = await new Roots(systemClock).open(container, NEVER);
+  for (const dir of ["d/volumes", "v"]) {
+    assert.equal(readFileSync(`${root.whole}/${dir}/data/_data/file`, "utf8"), "data\n");
+    assert.deepEqual(readdirSync(`${root.whole}/${dir}/.users`), []);
+    assert.throws(() => writeFileSync(`${root.whole}/${dir}/.users/new`, ""), { code: "EROFS" });
+  }
+  assert.equal(existsSync(`${root.whole}/scratch`), false);
+});
+
 test("a path cannot lead to other state, and a missing one is not created", async () => {
   symlinkSync(state, join(data, "link"));
   const start = (below: string): Promise<unknown> => run("true", { container: { mounts: [bind(below)] } });

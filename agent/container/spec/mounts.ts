@@ -51,11 +51,14 @@ function isNewInDev({ destination, type }: SpecMount): boolean {
   return destination.startsWith("/dev/") && type !== "borrowed";
 }
 
-/** The mounts that still hold files while the container is stopped. */
-export function persistentMounts(mounts: readonly ResolvedMount[]): readonly SpecMount[] {
+/** The mounts for accessing the files of a stopped container, parents first. */
+export function stoppedMounts(mounts: readonly ResolvedMount[]): readonly SpecMount[] {
   return mounts
-    .filter(({ type }) => type !== Mount_Type.TMPFS)
-    .map((mount) => bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)))
+    .map((mount) =>
+      mount.type === Mount_Type.TMPFS
+        ? tmpfs(mount, checkTarget(mount.target), [])
+        : bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)),
+    )
     .sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 

@@ -8,7 +8,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { type ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
 import { checkBindSource } from "../../container/prepare.ts";
-import { persistentMounts } from "../../container/spec/mounts.ts";
+import { stoppedMounts } from "../../container/spec/mounts.ts";
 import { ETC_FILES } from "../../container/spec/spec.ts";
 import type { EngineContainer, HeldContainer } from "../types.ts";
 
@@ -75,7 +75,7 @@ export class Roots {
     const etc = ETC_FILES.map(([target, name]) =>
       Mount.create({ target, source: join(dir, name), readOnly: spec.readOnly }),
     );
-    const all = persistentMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
+    const all = stoppedMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
     const root = {
       dir,
       layers: image.layers,

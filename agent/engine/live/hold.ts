@@ -3,6 +3,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { withDockerPaths } from "../../container/docker-paths.ts";
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { isImageMount, withLayers } from "../../container/image-mounts.ts";
@@ -36,7 +37,10 @@ export async function holdFiles(
       { image, volumes },
       signal,
     );
-    return { dir, image, mounts: await withDockerPaths(spec.mounts, deps), release };
+    // The container's own tmpfs mounts exist only while it runs. Those that a mapped bind adds hide directories.
+    const own = new Set(spec.mounts.filter(({ type }) => type === Mount_Type.TMPFS));
+    const mapped = await withDockerPaths(spec.mounts, deps);
+    return { dir, image, mounts: mapped.filter((mount) => !own.has(mount)), release };
   } catch (error) {
     await release();
     throw error;
