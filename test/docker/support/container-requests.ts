@@ -12,7 +12,6 @@ export const PEER = "peer";
 const MIB = 2 ** 20;
 const SECOND = 1e9;
 
-/** NetworkDisabled is left out, because such a container reads back as attached to the network `none`. */
 const CONFIG: Choices = {
   Hostname: ["host", "a.b"],
   Domainname: ["test"],
@@ -35,6 +34,7 @@ const CONFIG: Choices = {
   Shell: [["sh", "-c"]],
   OnBuild: [[], ["RUN true"]],
   ArgsEscaped: [true],
+  NetworkDisabled: [true],
   Healthcheck: [
     {},
     { Test: ["NONE"] },

@@ -10,7 +10,7 @@ import {
 } from "../../../../proto/gen/containers.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
-import { portKey } from "../../../docker/json/container/host-config.ts";
+import { portKey } from "../../../docker/json/container/port-bindings.ts";
 import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
 import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";

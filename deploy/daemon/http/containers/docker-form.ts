@@ -29,6 +29,8 @@ interface Details extends Summary {
 const UNLISTED = { Links: null, Aliases: null, DriverOpts: null, DNSNames: null };
 
 export function dockerDetails<T extends Details>(details: T, container: DescribedContainer): T {
+  const isDisabled = isNetworkDisabled(container);
+  const hasSandbox = !isDisabled && !container.view.config.networkMode.startsWith("container:");
   return {
     ...details,
     ...(container.view.state.startedAtMs === 0 && { LogPath: "" }),
@@ -37,7 +39,7 @@ export function dockerDetails<T extends Details>(details: T, container: Describe
     Mounts: dockerMounts(details.Mounts, container),
     NetworkSettings: {
       ...details.NetworkSettings,
-      ...(container.view.config.networkMode.startsWith("container:") && { SandboxID: "", SandboxKey: "" }),
+      ...(!hasSandbox && { SandboxID: "", SandboxKey: "" }),
       Networks: dockerEndpoints(details, container, {}),
     },
   };
@@ -46,10 +48,21 @@ export function dockerDetails<T extends Details>(details: T, container: Describe
 export function dockerSummary<T extends Summary>(summary: T, container: DescribedContainer): T {
   return {
     ...summary,
-    HostConfig: { ...summary.HostConfig, ...compact({ Annotations: container.view.config.options.annotations }) },
+    HostConfig: {
+      ...summary.HostConfig,
+      ...compact({
+        NetworkMode: container.requested.verbatim?.host["NetworkMode"],
+        Annotations: container.view.config.options.annotations,
+      }),
+    },
     Mounts: dockerMounts(summary.Mounts, container),
     NetworkSettings: { Networks: dockerEndpoints(summary, container, UNLISTED) },
   };
+}
+
+/** Such a container runs on the network `none`, whatever its request names. In Docker it has no network at all. */
+function isNetworkDisabled({ requested }: DescribedContainer): boolean {
+  return requested.verbatim?.config["NetworkDisabled"] === true;
 }
 
 function dockerConfig(config: JsonObject, { requested, view }: DescribedContainer): JsonObject {
@@ -76,6 +89,7 @@ function dockerHostConfig(host: JsonObject, { requested, view }: DescribedContai
   return {
     ...withVerbatim({ ...linked, ...Object.fromEntries(unset.map((key) => [key, null])) }, verbatim),
     ...compact({
+      NetworkMode: verbatim["NetworkMode"],
       Runtime: verbatim["Runtime"],
       PortBindings: { ...(verbatim["PortBindings"] as JsonObject), ...(host["PortBindings"] as JsonObject) },
       SecurityOpt: securityOptions({ requested, view }),
@@ -104,7 +118,8 @@ function dockerMounts(mounts: readonly JsonObject[], { requested }: DescribedCon
 }
 
 function dockerEndpoints({ NetworkSettings }: Summary, container: DescribedContainer, fixed: JsonObject): JsonObject {
-  const entries = container.view.networks.map((network) => {
+  const networks = container.view.networks.filter(({ name }) => name !== "none" || !isNetworkDisabled(container));
+  const entries = networks.map((network) => {
     const endpoint = dockerEndpoint(NetworkSettings.Networks[network.name] as JsonObject, network, container);
     return [network.name, { ...endpoint, ...fixed }] as const;
   });

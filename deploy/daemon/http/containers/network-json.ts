@@ -2,7 +2,8 @@
 
 import type { ContainerEndpoint, ContainerView } from "../../../../agent/index.ts";
 import type { RequestedConfig } from "../../../docker/json/container/requested.ts";
-import { bindingsJson, listOrNull, portKey } from "../../../docker/json/container/host-config.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
+import { bindingsJson, portKey } from "../../../docker/json/container/port-bindings.ts";
 import { exposedPorts } from "../../../docker/json/container/read-network.ts";
 import type { ContainerDetails, ListedPort } from "../../../docker/json/responses.ts";
 import { type JsonObject, type Json, compact } from "../../../docker/json/value.ts";

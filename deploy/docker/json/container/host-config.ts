@@ -1,36 +1,19 @@
 // A container's HostConfig, as `inspect` shows it.
 
 import { logConfigOf } from "../../../../proto/model/task/log-driver.ts";
-import type { PublishedPort } from "../../../../proto/gen/containers.ts";
-import { PortConfig } from "../../../../proto/gen/specs.ts";
-import { protocolName } from "../../../../proto/model/network/port.ts";
 import { type Json, type JsonObject, compact } from "../value.ts";
 import type { RequestedConfig } from "./requested.ts";
 import { deviceRequestsJson } from "./device-requests.ts";
+import { bindingsJson } from "./port-bindings.ts";
 import type { CreateRequest } from "./read-create.ts";
 import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
-
-type Binding = Readonly<Record<"HostIp" | "HostPort", string>>;
 
 const SHM_BYTES = 64 * 1024 * 1024;
 
 /** Go encodes a nil slice as null. */
 export function listOrNull<T extends Json>(list: readonly T[]): readonly T[] | null {
   return list.length === 0 ? null : list;
-}
-
-/** For example "80/tcp". */
-export function portKey({ port = PortConfig.create() }: PublishedPort): string {
-  return `${port.targetPort}/${protocolName(port.protocol)}`;
-}
-
-export function bindingsJson(ports: readonly PublishedPort[]): Readonly<Record<string, readonly Binding[]>> {
-  const binding = ({ hostIp, port, lastPort }: PublishedPort): Binding => ({
-    HostIp: hostIp,
-    HostPort: [port?.publishedPort, lastPort].filter(Boolean).join("-"),
-  });
-  return Object.fromEntries([...Map.groupBy(ports, portKey)].map(([key, same]) => [key, same.map(binding)]));
 }
 
 export function hostConfigJson(

@@ -3,6 +3,8 @@
 
 import type { Fields } from "../fields.ts";
 import { type Json, type JsonObject, compact } from "../value.ts";
+import { bindingsJson } from "./port-bindings.ts";
+import { readPorts } from "./read-network.ts";
 import { IGNORED_LISTS, IGNORED_NUMBERS } from "./unsupported.ts";
 
 export interface VerbatimValues {
@@ -21,6 +23,7 @@ export const HOST_LISTS: readonly string[] = [
 
 export function readVerbatim(body: Fields): VerbatimValues {
   const endpoints = body.object("NetworkingConfig").objectEntries("EndpointsConfig");
+  const host = body.object("HostConfig");
   return {
     config: {
       ...emptyValues(body, ["Cmd", "Entrypoint", "OnBuild", "Healthcheck"]),
@@ -31,7 +34,7 @@ export function readVerbatim(body: Fields): VerbatimValues {
         NetworkDisabled: body.boolean("NetworkDisabled"),
       }),
     },
-    host: hostValues(body.object("HostConfig")),
+    host: { ...hostValues(host), ...(body.boolean("NetworkDisabled") && disabledNetworkValues(host)) },
     endpoints: Object.fromEntries(endpoints.map(([network, given]) => [network, endpointValues(given)])),
   };
 }
@@ -51,6 +54,16 @@ function hostValues(host: Fields): JsonObject {
       ...Object.fromEntries(IGNORED_NUMBERS.map((key) => [key, host.integer(key)])),
       ...Object.fromEntries(IGNORED_LISTS.map((key) => [key, host.objects(key).map(throttle)])),
       CpuQuota: Math.min(host.integer("CpuQuota"), 0),
+    }),
+  };
+}
+
+function disabledNetworkValues(host: Fields): JsonObject {
+  const bindings = host.object("PortBindings");
+  return {
+    NetworkMode: host.string("NetworkMode").replace(/^(default)?$/, "bridge"),
+    ...compact({
+      PortBindings: { ...emptyValues(bindings, Object.keys(bindings.json)), ...bindingsJson(readPorts(host)) },
     }),
   };
 }
