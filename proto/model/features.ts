@@ -240,6 +240,13 @@ const DOCKER_FORM: Feature = {
   otherwise: "leave out at first",
 };
 
+const IPAM_OPTIONS: Feature = {
+  level: 3,
+  what: "the IPAM options of a network",
+  fields: ["Network.spec.ipamOptions?", "DeploymentStep.network.ipamOptions?"],
+  otherwise: "leave out at first",
+};
+
 /** Older nodes use only `logDriver` and `logOptions`. Nodes also wait for this level before they write JSON logs. */
 export const LOG_CONFIG: Feature = {
   level: 3,
@@ -305,6 +312,7 @@ export const FEATURES: readonly Feature[] = [
   WORKING_SPEC,
   ...NEWER_VALUE_FEATURES,
   DOCKER_FORM,
+  IPAM_OPTIONS,
   ...ISOLATION_SETTINGS,
 ];
 

@@ -76,6 +76,16 @@ for (const scope of SCOPES) {
     assert.deepEqual([(IPAM as Fields)["Config"], Internal, Labels, Scope], [Config, true, { a: "1" }, scope.Scope]);
   });
 
+  test(`a ${scope.Scope} network returns its IPAM options, which have no effect`, async () => {
+    const body = { Name: "n", Driver: scope.Driver, IPAM: { Options: { a: "1" } } };
+    const create: Operation = [`network create ${scope.flags} --ipam-opt a=1 n`, "POST /networks/create", body];
+    const { IPAM } = await storedByBoth(create, "/networks/n", ["Id", "Created", "Options"]);
+    assert.deepEqual((IPAM as Fields)["Options"], { a: "1" });
+    assert.match((await api.ok<{ Warning: string }>("POST /networks/create", body)).Warning, /^IPAM options have no/);
+    assert.equal((await api.ok<{ IPAM: Fields }>("GET /networks/n?tsswarm-form=1")).IPAM["Options"], null);
+    await api.ok("DELETE /networks/n");
+  });
+
   test(`the name of a ${scope.Scope} network is rejected in both scopes`, async () => {
     await api.ok("POST /networks/create", { Name: "twice", Driver: scope.Driver });
     for (const second of SCOPES)

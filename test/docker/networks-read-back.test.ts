@@ -73,7 +73,6 @@ test("networks read back as from dockerd, and can be created again from that", a
       "only a created network reads back, and `outcome` shows that difference": [
         /^\.seen: (absent, not .*|.*, not absent)$/,
       ],
-      "there are no IPAM drivers, so their options are not stored": [/\.IPAM\.Options: null, not /],
       "the default gateway is the first address of the subnet, not of the IP range": [
         /\.Gateway: "172.16.7.1", not "172.16.7.128"/,
       ],

@@ -148,6 +148,6 @@ function requestJson(
     EnableIPv6: spec.ipv6,
     Options: spec.options,
     Labels: spec.labels,
-    IPAM: { Config: [...subnets, { AuxiliaryAddresses: auxiliary }] },
+    IPAM: { Options: spec.ipamOptions?.values, Config: [...subnets, { AuxiliaryAddresses: auxiliary }] },
   };
 }

@@ -3,6 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { covers, parseCidr, parseIpRange } from "../../../proto/base/ip.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
+import { ipamOptionsOf } from "../../../proto/model/network/options.ts";
 import { type Context, print, warn } from "../context.ts";
 import { labelsOf } from "../options.ts";
 
@@ -16,6 +17,7 @@ export interface CreateOptions {
   readonly ingress?: boolean;
   readonly ipv6?: boolean;
   readonly opt?: readonly string[];
+  readonly ipamOpt?: readonly string[];
   readonly label?: readonly string[];
   readonly auxAddress?: readonly string[];
   readonly scope?: string;
@@ -39,6 +41,7 @@ export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
     options: labelsOf(options.opt),
     labels: labelsOf(options.label),
     ipam: subnetsOf(options),
+    ipamOptions: ipamOptionsOf(labelsOf(options.ipamOpt)),
   };
 }
 

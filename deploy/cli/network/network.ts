@@ -25,6 +25,7 @@ export function addNetwork(command: Command, context: Context): void {
     .option("--subnet <subnet>", "Subnet in CIDR format that represents a network segment", collect)
     .option("--gateway <address>", "IPv4 or IPv6 Gateway for the subnet", collect)
     .option("--ip-range <range>", "Allocate container ip from a sub-range", collect)
+    .option("--ipam-opt <map>", "Set IPAM driver specific options (stored, but without effect)", collect)
     .option("--ipv6", "Enable IPv6 in addition to IPv4")
     .option("--internal", "Restrict external access to the network")
     .option("--attachable", "Enable manual container attachment")

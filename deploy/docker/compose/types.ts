@@ -152,4 +152,5 @@ export type Network = Resource &
 type Ipam = Mapping<{
   driver: string;
   config: readonly Mapping<{ subnet: string; gateway: string; ip_range: string }>[];
+  options: Named<string>;
 }>;

@@ -2,6 +2,7 @@
 
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { ipamOptionsOf } from "../../../proto/model/network/options.ts";
 import type { Fields } from "./fields.ts";
 
 export interface NetworkRequest {
@@ -23,6 +24,7 @@ export function readNetwork(body: Fields): NetworkRequest {
     throw body.invalid("EnableIPv4", "IPv4 cannot be disabled");
   if (body.boolean("ConfigOnly") || body.object("ConfigFrom").string("Network") !== "")
     throw body.invalid("ConfigFrom", "config-only networks are not supported: set the subnet on the network itself");
+  const values = ipam.stringMap("Options");
   const spec = {
     name: body.string("Name"),
     driver,
@@ -39,6 +41,8 @@ export function readNetwork(body: Fields): NetworkRequest {
         gateway: each.string("Gateway"),
       }))
       .filter(({ gateway, ipRange, subnet }) => subnet + ipRange + gateway !== ""),
+    // As in Docker, only a local network stores an empty map.
+    ipamOptions: scope === "local" && ipam.has("Options") ? { values } : ipamOptionsOf(values),
   };
   return { scope, spec, auxiliary: Object.fromEntries(auxiliary) };
 }

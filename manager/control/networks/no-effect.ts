@@ -4,11 +4,11 @@
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { usedSubnets } from "../../../proto/model/network/ipam.ts";
-import { effectiveOptions } from "../../../proto/model/network/options.ts";
+import { effectiveOptions, ipamOptionWarnings } from "../../../proto/model/network/options.ts";
 
 const LISTED_MAX = 5;
 
-export function noEffectWarnings({ driver, ipam, options }: NetworkSpec): string[] {
+export function noEffectWarnings({ driver, ipam, ipamOptions, options }: NetworkSpec): string[] {
   const effective = effectiveOptions(driver);
   const ignored = Object.keys(options).filter((key) => !effective.includes(key));
   const used = usedSubnets(ipam);
@@ -21,5 +21,6 @@ export function noEffectWarnings({ driver, ipam, options }: NetworkSpec): string
     ...ipam
       .filter((config) => !used.includes(config))
       .map(({ subnet }) => `subnet ${subnet} is not used: addresses come from the first subnet of each family`),
+    ...ipamOptionWarnings(ipamOptions),
   ];
 }

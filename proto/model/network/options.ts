@@ -1,7 +1,7 @@
 // The driver options of networks: which take effect, and which would promise a protection that is missing. All others
 // are stored and ignored.
 
-import type { NetworkSpec } from "../../gen/specs.ts";
+import type { IpamOptions, NetworkSpec } from "../../gen/specs.ts";
 import { BRIDGE_DRIVER, DATAPATH_OPTION, MACVLAN_DRIVER, MTU_OPTION, OVERLAY_DRIVER, PARENT_OPTION } from "./driver.ts";
 
 /** Followed by "_ipv4" or "_ipv6". */
@@ -21,7 +21,18 @@ export function effectiveOptions(driver: string): readonly string[] {
 
 export function withEffectiveOptions(spec: NetworkSpec): NetworkSpec {
   const options = Object.entries(spec.options).filter(([key]) => effectiveOptions(spec.driver).includes(key));
-  return { ...spec, options: Object.fromEntries(options) };
+  return { ...spec, options: Object.fromEntries(options), ipamOptions: undefined };
+}
+
+/** Omits an empty map, which would prevent a downgrade of the cluster. */
+export function ipamOptionsOf(values: IpamOptions["values"]): IpamOptions | undefined {
+  return Object.keys(values).length === 0 ? undefined : { values };
+}
+
+export function ipamOptionWarnings(options: IpamOptions | undefined): readonly string[] {
+  return Object.keys(options?.values ?? {}).length === 0
+    ? []
+    : ["IPAM options have no effect: there are no IPAM drivers"];
 }
 
 /** Returns why the option is unsafe to ignore, or undefined. */
@@ -35,7 +46,7 @@ export function missingProtection(driver: string, [key, value]: readonly [string
 }
 
 /** Names the settings of a valid local network that have no effect. */
-export function localNetworkWarnings({ ipam, ipv6, options }: NetworkSpec): readonly string[] {
+export function localNetworkWarnings({ ipam, ipamOptions, ipv6, options }: NetworkSpec): readonly string[] {
   return [
     ...Object.entries(options)
       .filter(([key, value]) => key.startsWith(GATEWAY_MODE_OPTION) && value !== "nat")
@@ -43,5 +54,6 @@ export function localNetworkWarnings({ ipam, ipv6, options }: NetworkSpec): read
     ...ipam
       .filter(({ subnet }) => !ipv6 && subnet.includes(":"))
       .map(({ subnet }) => `subnet ${subnet} is not used: IPv6 is not enabled on the network (--ipv6)`),
+    ...ipamOptionWarnings(ipamOptions),
   ];
 }

@@ -22,10 +22,7 @@ export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
     /^s28_stack_rm_wait (GET \/networks \S+ no item|DELETE \S+ status 404, not 500)/,
     /^s28_events .*\.Action: "(create|remove)", not "update"/,
   ],
-  "there are no IPAM drivers, and containers and services share one `host` network": [
-    /\.IPAM\.Options: null/,
-    /\.Labels\.com\.docker\.swarm\.predefined: absent/,
-  ],
+  "containers and services share one `host` network": [/\.Labels\.com\.docker\.swarm\.predefined: absent/],
   "there is no runc, containerd or storage plugin": [
     / \[\]\.(Runtimes\.\S+|DriverStatus\[\]|GraphDriver\.Data\.\w+Dir): /,
   ],

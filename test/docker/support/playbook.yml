@@ -13,6 +13,7 @@
         attachable: true
         labels: { tier: web }
         ipam_config: [{ subnet: 10.99.0.0/24 }]
+        ipam_driver_options: { pool: front }
     - name: volume
       community.docker.docker_volume:
         name: data

@@ -17,7 +17,11 @@ export function dockerNetworkFields(json: JsonObject, network: KnownNetwork): Js
     .map(({ gateway, subnet }) => ({ Subnet: subnet, Gateway: gateway }));
   const configs = [...ipam.Config, ...unused].map((config) => dockerSubnet(config, network));
   return {
-    IPAM: { ...ipam, Config: isLocal && isPredefined(network) ? listOrNull(configs) : configs },
+    IPAM: {
+      ...ipam,
+      Options: network.spec.ipamOptions?.values ?? null,
+      Config: isLocal && isPredefined(network) ? listOrNull(configs) : configs,
+    },
     ...(isStoredOnly && { Containers: null }),
     ...(isStoredOnly && !isPredefined(network) && isEmpty(json["Labels"]) && { Labels: null }),
   };

@@ -3,7 +3,7 @@
 
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../../proto/gen/specs.ts";
 import { OVERLAY_DRIVER, PREDEFINED_NETWORKS } from "../../../../proto/model/network/driver.ts";
-import { missingProtection } from "../../../../proto/model/network/options.ts";
+import { ipamOptionsOf, missingProtection } from "../../../../proto/model/network/options.ts";
 import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
@@ -30,9 +30,7 @@ function networkSpec(name: string, network: Network, scope: StackScope): Network
     if (missing !== undefined) throw errorAt(locationOf(written, key), `network ${name}: ${missing}`);
     return value;
   });
-  const byManagers = "the managers allocate addresses";
-  if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: byManagers });
-  warnIgnored(scope, ipam, { options: byManagers });
+  if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: "the managers allocate addresses" });
   for (const each of ipam.config ?? []) warnIgnored(scope, each, { aux_addresses: "use ip_range to exclude them" });
   if (network.enable_ipv4 === false)
     scope.notes.add(locationOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
@@ -45,6 +43,7 @@ function networkSpec(name: string, network: Network, scope: StackScope): Network
     attachable: network.attachable,
     ipv6: network.enable_ipv6 ?? ipam.config?.some(({ subnet = "" }) => subnet.includes(":")),
     ipam: ipam.config?.filter(isSet).map(({ subnet, ip_range: ipRange, gateway }) => ({ subnet, ipRange, gateway })),
+    ipamOptions: ipamOptionsOf(mapNamed(ipam.options ?? {}, (value) => value)),
   });
 }
 

@@ -110,6 +110,21 @@ test("adding driver options that have no effect restarts no task, and asks for n
   for (const warning of warnings) assert.match(warning, /ha(s|ve) no effect/);
 });
 
+test("a network's IPAM options are stored with a warning, but left out while a manager is too old", async () => {
+  const ipamOptions = { values: { pool: "a" } };
+  const requested = { ...stack({}), networks: [NetworkSpec.create({ name: "shop_default", ipamOptions })] };
+  for (const rejection of [undefined, "a manager is too old"]) {
+    const cluster = new StackCluster();
+    cluster.fake.store.attach(cluster.fake.proposer, { rejection: ({ level }) => (level < 3 ? undefined : rejection) });
+    await cluster.deploy(requested);
+    const [network] = cluster.fake.view.networks.byName("shop_default");
+    assert.ok(network);
+    assert.deepEqual(network.spec.ipamOptions, rejection === undefined ? ipamOptions : undefined);
+    const { warnings } = await cluster.send(requested);
+    assert.deepEqual(warnings, ["network shop_default: IPAM options have no effect: there are no IPAM drivers"]);
+  }
+});
+
 test("an unknown preference is skipped, and no node meets an unknown constraint", async () => {
   const cluster = new StackCluster();
   await deploy(cluster, {

@@ -38,11 +38,13 @@ test("the flags of network create set their fields", () => {
     subnet: ["10.20.0.0/16", "fd00:20::/64"],
     gateway: ["fd00:20::9", "10.20.0.9"],
     ipRange: ["10.20.3.0/24"],
+    ipamOpt: ["pool=a"],
   });
   assert.deepEqual(spec, {
     ...NetworkSpec.create({ name: "app", driver: "overlay", internal: true, attachable: true, ipv6: true }),
     labels: { tier: "a" },
     options: { "com.docker.network.driver.mtu": "1400", encrypted: "" },
+    ipamOptions: { values: { pool: "a" } },
     ipam: [
       { subnet: "10.20.0.0/16", ipRange: "10.20.3.0/24", gateway: "10.20.0.9" },
       { subnet: "fd00:20::/64", ipRange: "", gateway: "fd00:20::9" },

@@ -36,6 +36,12 @@ test("creates only networks that are used and not external", () => {
   );
 });
 
+test("passes on a network's IPAM options unless they are empty", () => {
+  const read = (options: string): unknown =>
+    shop(`${web()}networks: {default: {ipam: {options: ${options}}}}`).spec.networks[0]?.ipamOptions;
+  assert.deepEqual([read("{pool: a}"), read("{}")], [{ values: { pool: "a" } }, undefined]);
+});
+
 test("network_mode none always applies, and host applies if docker stack would reject the file", () => {
   const files = [web("network_mode: none"), web("network_mode: host"), `name: a\n${web("network_mode: host")}`];
   assert.deepEqual(
