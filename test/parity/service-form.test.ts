@@ -45,6 +45,8 @@ test("stop-first is stored even if it is all that a client sets, and no task is 
   await cluster.updateThroughApi({ api: apiSpecJson(spec) });
   assert.equal(cluster.spec.update.order, UpdateConfig_Order.STOP_FIRST);
   assert.equal(cluster.service("shop_web").specVersion, specVersion);
+  await cluster.updateThroughApi({ api: { ...apiSpecJson(spec), UpdateConfig: { Parallelism: 2, Order: "" } } });
+  assert.equal(cluster.spec.update.order, undefined);
 });
 
 for (const frontEnd of ["cli", "stack"] as const)
