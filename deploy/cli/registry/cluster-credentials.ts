@@ -4,9 +4,10 @@
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
+import type { RegistryLogins } from "../../../proto/gen/stacks.ts";
 import { expiryWarning } from "../../../proto/model/image/credential-expiry.ts";
-import { registryOfImage } from "../../../proto/model/image/reference.ts";
-import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
+import { registriesOf } from "../../../proto/model/image/mounted-images.ts";
+import { type NormalizedServiceSpec, normalizeRegistryCredential } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { offerCredentials } from "../../../proto/rpc/service-credentials.ts";
 import { type Context, warn } from "../context.ts";
@@ -37,21 +38,21 @@ export async function removeClusterCredentials(context: Context, registry: strin
 }
 
 /**
- * Returns the user's credentials for the images' registries, to send with the request. Without any, nodes pull
- * anonymously, as in Docker.
+ * Returns the user's credentials for the registries of the services' images, including mounted ones, to send with the
+ * request. Without any, nodes pull anonymously, as in Docker.
  */
 export async function credentialsToSend(
   context: Context,
-  images: readonly string[],
-): Promise<readonly RegistryLogin[]> {
+  specs: readonly NormalizedServiceSpec[],
+): Promise<RegistryLogins> {
   const found: RegistryLogin[] = [];
-  for (const registry of new Set(images.map(registryOfImage))) {
-    const login = registry === undefined ? undefined : await storedCredentials(context, registry);
+  for (const registry of new Set(specs.flatMap(({ task }) => [...registriesOf(task.container)]))) {
+    const login = await storedCredentials(context, registry);
     if (login !== undefined) found.push(login);
   }
   const { logins, warnings } = await offerCredentials(await context.control(), found, { signal: context.signal });
   for (const warning of warnings) warn(context, warning);
-  return logins;
+  return { logins };
 }
 
 export async function listClusterCredentials(context: Context): Promise<void> {

@@ -55,9 +55,9 @@ export async function createService(
   const spec = await pinnedMounts(context, withPinnedImage(bare, pinned), { mode });
   const imageVolumes = await imageVolumesOf(context, spec, pinned);
   if (given["plan"] === true) return showPlan(context, { id: "", spec, imageVolumes });
-  const [login] = given["withRegistryAuth"] === true ? await credentialsToSend(context, [request.image]) : [];
+  const logins = given["withRegistryAuth"] === true ? await credentialsToSend(context, [spec]) : undefined;
   const control = await context.control();
-  const { service, warnings } = await control.createService({ spec, imageVolumes, login }, { signal: context.signal });
+  const { service, warnings } = await control.createService({ spec, imageVolumes, logins }, { signal: context.signal });
   for (const warning of warnings) warn(context, warning);
   print(context, service?.id ?? "");
   if (given["detach"] === true) return;

@@ -55,14 +55,16 @@ export async function updateService(context: Context, ref: string, requested: Fl
     ]);
   if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = canaryOf(given);
-  const [login] =
-    given["withRegistryAuth"] === true ? await credentialsToSend(context, [await imageAfter(context, ref, given)]) : [];
+  const logins =
+    given["withRegistryAuth"] === true
+      ? await credentialsToSend(context, [await specAfter(context, ref, given)])
+      : undefined;
   const lookup = await lookUp(context, ref, given);
   let missing: readonly string[] = [];
   const { service, warnings } = await changeService(context, ref, async (current) => {
     missing = missingRemovals(current.spec, given);
     const pinned = lookup(current.spec);
-    return { ...(await requestFor(context, current, { given, pinned })), imageResolved: true, login, ...canary };
+    return { ...(await requestFor(context, current, { given, pinned })), imageResolved: true, logins, ...canary };
   });
   for (const warning of [...missing, ...warnings]) warn(context, warning);
   print(context, ref);
@@ -117,9 +119,8 @@ async function requestFor(
   return { spec, imageVolumes: await requestImageVolumes(context, { container, registry }) };
 }
 
-async function imageAfter(context: Context, ref: string, { image }: FlagValues): Promise<string> {
-  if (typeof image === "string") return image;
-  return (await currentService(context, ref)).spec.task.container.image;
+async function specAfter(context: Context, ref: string, given: FlagValues): Promise<NormalizedServiceSpec> {
+  return updatedSpec((await currentService(context, ref)).spec, given, context.env);
 }
 
 async function planUpdate(context: Context, ref: string, given: FlagValues): Promise<void> {

@@ -4,7 +4,6 @@ import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -27,10 +26,8 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   const { stack, unchecked } = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
-  const images = stack.services
-    .flatMap(({ spec }) => imagesOf(normalizeServiceSpec(spec).task.container))
-    .map(({ image }) => image);
-  const logins = flags.withRegistryAuth === true ? { logins: await credentialsToSend(context, images) } : undefined;
+  const specs = stack.services.map(({ spec }) => normalizeServiceSpec(spec));
+  const logins = flags.withRegistryAuth === true ? await credentialsToSend(context, specs) : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   await followDeployment(context, { stack: name, requestId }, { ...flags, unchecked });
 }

@@ -71,7 +71,7 @@ async function create(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const spec = withDockerForm({ ...requested, name: requested.name || randomName(systemRandom) }, body);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
   const { service, warnings } = await backend.control.createService(
-    { spec, imageVolumes, login: offered.logins[0] },
+    { spec, imageVolumes, logins: { logins: offered.logins } },
     request,
   );
   return json({ ID: service?.id, Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
@@ -98,7 +98,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
       version,
       spec: withDockerForm(spec, body),
       imageVolumes,
-      login: offered.logins[0],
+      logins: { logins: offered.logins },
       imageResolved: true,
       knowsFiles: true,
     },

@@ -44,13 +44,13 @@ class Logins extends StackCluster {
   }
 
   async create(spec: NormalizedServiceSpec, user?: string): Promise<void> {
-    await this.control.createService({ spec, login: user === undefined ? undefined : loginOf(user) }, LOCAL);
+    await this.control.createService({ spec, logins: { logins: user === undefined ? [] : [loginOf(user)] } }, LOCAL);
   }
 
   async update(spec: NormalizedServiceSpec, user: string): Promise<void> {
     const { id, meta } = this.service(spec.name);
     const request = UpdateServiceRequest.create({ id, version: meta.version });
-    await this.control.updateService({ ...request, spec, login: loginOf(user) }, LOCAL);
+    await this.control.updateService({ ...request, spec, logins: { logins: [loginOf(user)] } }, LOCAL);
   }
 
   async deployWith(user: string, specs: readonly NormalizedServiceSpec[]): Promise<DeploymentState> {
