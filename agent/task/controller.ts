@@ -23,6 +23,7 @@ import { containerUsage } from "../container/disk-usage.ts";
 import { type HealthRecord, writeHealth } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
 import { HealthMonitor } from "../container/health/monitor.ts";
+import { readLogAttributes } from "../container/logs/attributes.ts";
 import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
 import type { ContainerImage } from "../container/deps.ts";
 import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
@@ -195,6 +196,7 @@ export class ContainerController implements Controller {
         isLogged: logLimits(withLogDefault(this.spec, this.#task.defaultLog)) !== undefined,
         container: existing.kind === "running" ? existing.container : undefined,
         logPath: () => this.#deps.logs.pathOf(this.#unit),
+        attributes: () => readLogAttributes(this.#unit.dir),
         ended: () => this.#isLogComplete(),
         clock: this.#deps.clock,
       },

@@ -6,7 +6,7 @@ import { childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import type { LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
+import type { LogAttributes, LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 
 /** A batch is full at this size. */
 const BATCH_BYTES = 49_152;
@@ -18,6 +18,8 @@ const GATHER_MS = 5;
 export interface LogSource {
   /** It can change until the container is created. */
   readonly logPath: () => string;
+  /** Known once the log has a line. */
+  readonly attributes: () => Promise<LogAttributes | undefined>;
   readonly clock: Clock;
   /** True once the container has stopped writing. */
   readonly ended: () => boolean;
@@ -49,11 +51,16 @@ export async function* serveLogs(
   const gathered = new LineBuffer();
   const pumping = pump(lines, gathered, child.signal);
   try {
-    for (;;) {
+    for (let isFirst = true; ;) {
       if (gathered.empty && gathered.over) break;
       if (gathered.empty) await gathered.more.wait(signal);
       else if (!gathered.full && !gathered.over) await source.clock.sleep(GATHER_MS, signal);
-      yield* frames(gathered.take());
+      for (const { frame } of frames(gathered.take())) {
+        if (isFirst && frame?.$case === "logs") {
+          isFirst = false;
+          yield { frame: { ...frame, value: { ...frame.value, attributes: await source.attributes() } } };
+        } else yield { frame };
+      }
     }
     await pumping;
   } finally {

@@ -3,9 +3,12 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
+import { get } from "node:http";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
@@ -146,6 +149,30 @@ test("tasks write Docker's JSON, or use the cluster's default log driver if thei
   await untilPasses(() => assert.partialDeepStrictEqual(JSON.parse(readFileSync(logPath, "utf8")), line));
   await Promise.all([lab.remove("sent"), lab.remove("kept")]);
   await untilPasses(() => assert.equal(existsSync(logPath), false));
+});
+
+test("service logs --details shows the attributes that the log options select", async () => {
+  const options = ["labels=team", "env=NOTE,TSSWARM_SERVICE_NAME", "tag={{.ImageName}}"];
+  const flags = ["--container-label", "team=a", "--env", "NOTE=b c", "--constraint", "node.hostname==w1", ...QUICK];
+  const greet = [DEMO, "sh", "-c", "echo one; echo two; sleep 1000"];
+  await lab.create("rich", ...flags, ...options.flatMap((option) => ["--log-opt", option]), ...greet);
+  await lab.create("plain", ...flags, ...greet);
+  const [[task]] = await Promise.all([lab.untilRunning("rich", 1), lab.untilRunning("plain", 1)]);
+  const logs = (...words: readonly string[]): Promise<string> => lab.run("service", "logs", "--raw", ...words);
+  const details = `NOTE=b c,TSSWARM_SERVICE_NAME=rich,tag=${DEMO},team=a`;
+  await untilPasses(async () => assert.equal(await logs("--details", "rich"), `${details} one\n${details} two\n`));
+  assert.equal(await logs("rich"), "one\ntwo\n");
+  await untilPasses(async () => assert.equal(await logs("--details", "plain"), "one\ntwo\n"));
+  const ids = ["node", "service", "task"].map((kind) => `com.docker.swarm.${kind}.id=\\w+`).join();
+  const expected = new RegExp(`NOTE=b\\+c,TSSWARM_SERVICE_NAME=rich,${ids},tag=tsswarm%2Fdemo%3A1,team=a two\n`);
+  for (const path of ["services/rich/logs?follow=1&", `tasks/${task?.id}/logs?`]) {
+    const socketPath = labNodePaths(lab.lab.name, "m1").socket;
+    const [response] = (await once(get({ socketPath, path: `/${path}stdout=1&details=1` }), "response")) as [Readable];
+    let text = "";
+    for await (const chunk of response) if ((text += String(chunk)).endsWith("two\n")) break;
+    assert.match(text, expected);
+  }
+  await Promise.all([lab.remove("rich"), lab.remove("plain")]);
 });
 
 test("service logs -f continues with replacement tasks", async () => {

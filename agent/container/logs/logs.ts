@@ -14,6 +14,7 @@ import { type MetricFamily, counter } from "../../../proto/model/monitoring/metr
 import { type LoggedContainer, jsonAttributes } from "../../../proto/model/task/log-attributes.ts";
 import { type LogFields, REDIS_DRIVER, logConfigOf, logLimits } from "../../../proto/model/task/log-driver.ts";
 import { LOG_FILE } from "../files.ts";
+import { writeLogAttributes } from "./attributes.ts";
 import { collectorOf } from "./collector.ts";
 import { type ForwarderOptions, LogForwarder } from "./forwarder.ts";
 
@@ -105,6 +106,7 @@ export class ContainerLogs {
       this.#options.logger.warn(warning, { container: id }),
     );
     checkLogAttrs(attrs);
+    await writeLogAttributes(dir, attrs);
     const collector = collectorOf(config, container);
     if (collector !== undefined) {
       this.#forwarded.add(id);

@@ -4,7 +4,7 @@ import { parseTimestamp } from "../../../proto/base/timestamp.ts";
 import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { TaskLogLine } from "../../../proto/gen/control.ts";
+import type { TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -18,6 +18,7 @@ export interface LogsFlags {
   readonly tail: string;
   readonly since?: string;
   readonly timestamps?: boolean;
+  readonly details?: boolean;
   readonly raw?: boolean;
   readonly taskIds: boolean;
   readonly trunc: boolean;
@@ -43,11 +44,14 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
     { signal },
   );
   const joined = new JoinedLines();
+  const details = new Map<string, string>();
   const show = async (line: JoinedLine): Promise<void> =>
-    write(context, { line, flags, label: await labels(line.first) });
+    write(context, { line, flags, label: await labels(line.first), details: details.get(line.first.taskId) ?? "" });
   try {
     for await (const message of messages) {
       if (message.warning !== "") warn(context, `warning: ${message.warning}`);
+      if (flags.details === true && message.attributes !== undefined)
+        details.set(message.attributes.taskId, detailsOf(message.attributes));
       for (const part of message.lines) {
         const line = joined.take(part);
         if (line !== undefined) await show(line);
@@ -59,6 +63,11 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
   } finally {
     for (const line of joined.rest()) await show(line);
   }
+}
+
+function detailsOf({ values }: TaskLogAttributes): string {
+  const pairs = Object.entries(values).map(([key, value]) => `${key}=${value}`);
+  return `${sanitizeLine(pairs.sort().join(","))} `;
 }
 
 /** Exactly one of the two fields is non-empty. */
@@ -133,11 +142,11 @@ async function labeller(
 
 async function write(
   context: Context,
-  entry: { readonly line: JoinedLine; readonly flags: LogsFlags; readonly label: string },
+  entry: { readonly line: JoinedLine; readonly flags: LogsFlags; readonly label: string; readonly details: string },
 ): Promise<void> {
   const { first, data, isTerminated } = entry.line;
   const stamp = entry.flags.timestamps === true ? `${printLogTimestamp(first.line?.atUs ?? 0)} ` : "";
-  const before = entry.label + stamp;
+  const before = entry.label + stamp + entry.details;
   // Without a newline, an unterminated line would run into the next prefix.
   const end = isTerminated || before !== "" ? "\n" : "";
   const target = first.line?.stderr === true ? context.stderr : context.stdout;

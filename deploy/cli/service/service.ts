@@ -140,7 +140,7 @@ export function addService(command: Command, context: Context): void {
       "Show logs since timestamp (e.g. 2026-01-02T13:23:37Z) or relative (e.g. 42m for 42 minutes)",
     )
     .option("-t, --timestamps", "Show timestamps")
-    .option("--details", "Accepted for compatibility with Docker (logs have no extra details)")
+    .option("--details", "Show extra details provided to logs")
     .option("--raw", "Do not neatly format logs")
     .option("--no-task-ids", "Do not include task IDs in output")
     .option("--no-trunc", "Do not truncate output")

@@ -169,7 +169,7 @@ class TaskLogs {
     return log;
   }
 
-  /** Yields only lines and appends warnings to `notes`. Ends early if the node times out. */
+  /** Yields only lines and appends warnings and attributes to `notes`. Ends early if the node times out. */
   async *#linesOf(task: NormalizedTask, notes: LogsMessage[]): Lines {
     const { clock } = this.#deps;
     const messages = this.#read(task, { tail: this.#request.tail, sinceMs: this.#request.sinceMs, follow: false });
@@ -180,7 +180,7 @@ class TaskLogs {
           abortable(messages.next(), soon),
         );
         if (next.done === true) return;
-        if (next.value.warning !== "") notes.push(next.value);
+        if (next.value.warning !== "" || next.value.attributes !== undefined) notes.push(next.value);
         if (next.value.lines.length > 0) yield next.value.lines;
       }
     } catch (error) {
@@ -218,6 +218,7 @@ class TaskLogs {
     for (let isReported = this.#down.has(task.nodeId); ;) {
       let isBroken = isOnDownNode(this.#deps.store.view(), task);
       for await (const message of this.#read(task, { ...seen.from(), follow: true })) {
+        if (message.attributes !== undefined) yield message;
         const lines = seen.fresh(message.lines);
         if (message.warning === "" && lines.length === 0) continue;
         if (lines.length > 0 || !isReported) yield { ...message, lines };
@@ -264,6 +265,8 @@ class TaskLogs {
     try {
       const frames = this.#deps.streams.connect(target, { open: this.#open(task, from), input }, this.#signal);
       for await (const frame of frames) {
+        const attributes = frame.frame?.$case === "logs" ? frame.frame.value.attributes : undefined;
+        if (attributes !== undefined) yield { lines: [], warning: "", attributes: { ...attributes, taskId: task.id } };
         const message = messageOf(frame, { task, nodeName: target.nodeName });
         if (message !== undefined) yield message;
       }

@@ -7,6 +7,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
 import { jsonAttributes } from "../../../../proto/model/task/log-attributes.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { logDetails } from "../../../docker/json/log-details.ts";
 import { type Output, outputStream } from "../server/response.ts";
 import { HttpError } from "../server/errors.ts";
 import type { Route } from "../route.ts";
@@ -53,7 +54,5 @@ export async function* logOutput(
 function detailsOf({ config, id, imageId, name }: ContainerView): string {
   const { args, command, env, image: imageName, labels } = config.container;
   const container = { id, name, imageId, imageName, labels, env, args: [...command, ...args], hostname: hostname() };
-  const details = new URLSearchParams(jsonAttributes(requestedConfigOf(config).logOptions, container));
-  details.sort();
-  return details.toString().replaceAll("&", ",");
+  return logDetails(jsonAttributes(requestedConfigOf(config).logOptions, container));
 }

@@ -3,8 +3,9 @@
 
 import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
-import { type LogsMessage, LogsRequest } from "../../../../proto/gen/control.ts";
+import { type LogsMessage, LogsRequest, type TaskLogAttributes } from "../../../../proto/gen/control.ts";
 import { normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
+import { logDetails } from "../../../docker/json/log-details.ts";
 import { type JoinedLine, JoinedLines } from "../../../docker/json/swarm/joined-lines.ts";
 import { type Output, outputStream } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
@@ -24,7 +25,7 @@ export const SWARM_LOG_ROUTES: Routes = {
   },
 };
 
-type Printer = (line: JoinedLine) => Output;
+type Printer = (line: JoinedLine, attributes: TaskLogAttributes | undefined) => Output;
 
 const WARNINGS_MAX = 10;
 
@@ -37,11 +38,14 @@ function readLogsRequest({ query }: ApiRequest): LogsRequest {
 }
 
 /** Reports missing logs at the end, because clients stop reading at the first failure. */
-async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): AsyncGenerator<Output> {
+async function* outputOf(messages: AsyncIterable<LogsMessage>, printLine: Printer): AsyncGenerator<Output> {
   const joined = new JoinedLines();
   const warnings = new Set<string>();
+  const byTask = new Map<string, TaskLogAttributes>();
+  const print = (line: JoinedLine): Output => printLine(line, byTask.get(line.first.taskId));
   try {
-    for await (const { lines, warning } of messages) {
+    for await (const { attributes, lines, warning } of messages) {
+      if (attributes !== undefined) byTask.set(attributes.taskId, attributes);
       if (warning !== "" && warnings.size < WARNINGS_MAX) warnings.add(warning);
       yield* lines.flatMap((part) => joined.take(part) ?? []).map(print);
     }
@@ -56,13 +60,16 @@ async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): 
 
 function printer(serviceId: string, { query }: ApiRequest): Printer {
   const [withTime, withDetails] = [query.boolean("timestamps"), query.boolean("details")];
-  return ({ data, first, isTerminated }) => {
+  return ({ data, first, isTerminated }, attributes) => {
     const { line, nodeId, taskId } = first;
     if (withDetails) noteLoggedTask(first, serviceId);
     const time = withTime ? `${printLogTimestamp(line?.atUs ?? 0)} ` : "";
-    const details = withDetails
-      ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `
-      : "";
+    const ids = {
+      "com.docker.swarm.node.id": nodeId,
+      "com.docker.swarm.service.id": serviceId,
+      "com.docker.swarm.task.id": taskId,
+    };
+    const details = withDetails ? `${logDetails({ ...attributes?.values, ...ids })} ` : "";
     const end = isTerminated || withTime || withDetails ? "\n" : "";
     return {
       stream: line?.stderr === true ? "stderr" : "stdout",
