@@ -13,6 +13,7 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { ApiClient } from "../support/api-client.ts";
 import { untilPasses } from "../support/until-passes.ts";
 import { bound } from "./support/timeouts.ts";
 import { lostOutputs } from "./support/python-sdk.ts";
@@ -166,7 +167,7 @@ test("service logs --details shows the attributes that the log options select", 
   const ids = ["node", "service", "task"].map((kind) => `com.docker.swarm.${kind}.id=\\w+`).join();
   const expected = new RegExp(`NOTE=b\\+c,TSSWARM_SERVICE_NAME=rich,${ids},tag=tsswarm%2Fdemo%3A1,team=a two\n`);
   for (const path of ["services/rich/logs?follow=1&", `tasks/${task?.id}/logs?`]) {
-    const socketPath = labNodePaths(lab.lab.name, "m1").socket;
+    const { socketPath } = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
     const [response] = (await once(get({ socketPath, path: `/${path}stdout=1&details=1` }), "response")) as [Readable];
     let text = "";
     for await (const chunk of response) if ((text += String(chunk)).endsWith("two\n")) break;

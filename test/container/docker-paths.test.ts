@@ -147,5 +147,5 @@ test("a volume whose _data was moved to another disk and linked keeps its data",
   writeFileSync(join(moved, "rows"), "kept");
   symlinkSync(moved, dir);
   const mounts = [Mount.create({ type: Mount_Type.VOLUME, source: "linked", target: "/v" })];
-  assert.match(await exec(await run("exec sleep 600", { container: { mounts } }), "cat", "/v/rows"), /^kept/);
+  assert.equal(await exec(await run("exec sleep 600", { container: { mounts } }), "cat", "/v/rows"), "0 kept");
 });
