@@ -73,6 +73,9 @@ test("networks read back as from dockerd, and can be created again from that", a
       "only a created network reads back, and `outcome` shows that difference": [
         /^\.seen: (absent, not .*|.*, not absent)$/,
       ],
+      "dockerd's allocator adds an IPAM option of its own to an overlay": [
+        /^\.seen\.overlay\..*\.Options\.com\.docker\.network\.ipam\.serial: absent/,
+      ],
       "the default gateway is the first address of the subnet, not of the IP range": [
         /\.Gateway: "172.16.7.1", not "172.16.7.128"/,
       ],
