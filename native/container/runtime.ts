@@ -1,7 +1,7 @@
 // Implements ContainerRuntime with one shim per container. State that must survive an agent restart is in the
 // container's directory or in the shim, and the objects here are only handles.
 
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { withDeadline } from "../../proto/base/abort.ts";
@@ -91,29 +91,30 @@ class ShimRuntime implements ContainerRuntime {
       return { kind: "exited", exit: before };
     }
     const client = await tryConnect(paths.socketPath, signal);
-    if (client === undefined) {
-      // The container may have exited since the first check.
-      const exit = readExitFile(paths.exitPath);
-      await this.#undo(cgroup, paths);
-      return exit === undefined ? { kind: "lost" } : { kind: "exited", exit };
-    }
-    try {
-      const state = await withDeadline(
-        { clock, ms: REPLY_TIMEOUT_MS, what: `the shim of container ${options.id}`, parent: signal },
-        (bounded) => client.state(bounded),
-      );
-      if (state.status === "stopped") {
-        const exit = readExitFile(paths.exitPath);
-        client.close();
-        await this.#undo(cgroup, paths);
-        return exit === undefined ? { kind: "lost" } : { kind: "exited", exit };
+    if (client !== undefined) {
+      try {
+        const { pid, status } = await withDeadline(
+          { clock, ms: REPLY_TIMEOUT_MS, what: `the shim of container ${options.id}`, parent: signal },
+          (bounded) => client.state(bounded),
+        );
+        if (status !== "stopped")
+          return {
+            kind: status,
+            container: new ShimContainer({ id: options.id, pid, clock, cgroup, client, ...paths }),
+          };
+      } catch (error) {
+        // A shim whose container exits now closes the connection without a reply.
+        if (!existsSync(paths.exitPath)) {
+          client.close();
+          throw error;
+        }
       }
-      const container = new ShimContainer({ id: options.id, pid: state.pid, clock, cgroup, client, ...paths });
-      return { kind: state.status, container };
-    } catch (error) {
       client.close();
-      throw error;
     }
+    // The container may have exited since the first check.
+    const exit = readExitFile(paths.exitPath);
+    await this.#undo(cgroup, paths);
+    return exit === undefined ? { kind: "lost" } : { kind: "exited", exit };
   }
 
   #filter(profile: SpecSeccomp | undefined): Uint8Array | undefined {
