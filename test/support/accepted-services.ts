@@ -38,6 +38,9 @@ export const ACCEPTED_SERVICES: Readonly<Record<string, Accepted>> = {
     change: container({ Mounts: [{ Type: "bind", Source: "/srv/app/../db", Target: "/a/../b", ReadOnly: true }] }),
     isNew: true,
   },
+  "a port's protocol and mode in capitals": {
+    change: { EndpointSpec: { Ports: [{ TargetPort: 80, Protocol: "TCP", PublishMode: "Host" }] } },
+  },
   "an empty label key and a long value": { change: { Labels: { "": "", rule: "x".repeat(5_000) } } },
   "a health check without CMD": {
     change: container({ Healthcheck: { Test: ["curl", "localhost"] } }),

@@ -79,8 +79,12 @@ export class Fields {
   }
 
   /** Looks up the value in `meanings`. Add an entry for "" if the key is optional. */
-  choice<T>(key: string, meanings: Readonly<Record<string, T>>): T {
-    const word = this.string(key);
+  choice<T>(
+    key: string,
+    meanings: Readonly<Record<string, T>>,
+    { ignoreCase = false }: { readonly ignoreCase?: boolean } = {},
+  ): T {
+    const word = ignoreCase ? this.string(key).toLowerCase() : this.string(key);
     if (Object.hasOwn(meanings, word)) return meanings[word] as T;
     const words = Object.keys(meanings).filter((one) => one !== "");
     throw this.invalid(key, `${JSON.stringify(word.slice(0, 80))} is not one of ${words.join(", ")}`);

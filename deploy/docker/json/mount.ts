@@ -13,7 +13,7 @@ export function mountTypeName(type: Mount_Type): string {
 
 /** Consistency has no effect on Linux, and neither has ReadOnlyForceRecursive, which every supported kernel does. */
 export function readMount(given: Fields): Mount {
-  const type = given.choice("Type", { "": BIND, ...TYPES });
+  const type = given.choice("Type", { "": BIND, ...TYPES }, { ignoreCase: true });
   const bind = given.object("BindOptions");
   const volume = given.object("VolumeOptions");
   const tmpfs = given.object("TmpfsOptions");
@@ -23,7 +23,7 @@ export function readMount(given: Fields): Mount {
     source: given.string("Source"),
     target: given.string("Target"),
     readOnly: given.boolean("ReadOnly"),
-    bindPropagation: bind.string("Propagation"),
+    bindPropagation: bind.string("Propagation").toLowerCase(),
     bindCreateSrc: bind.boolean("CreateMountpoint"),
     bindNonRecursive: bind.boolean("NonRecursive"),
     bindReadOnlyNonRecursive: bind.boolean("ReadOnlyNonRecursive"),

@@ -22,7 +22,7 @@ const MOUNTS = itemsOf(
   having(
     { Source: "/tmp", Target: "/bind" },
     {
-      Type: any("", "bind"),
+      Type: any("", "bind", "Bind"),
       ReadOnly: BOOLEAN,
       Consistency: any("cached"),
       BindOptions: having(
@@ -166,7 +166,7 @@ const ENDPOINT = fc.oneof(
     Ports: itemsOf(
       having(
         { TargetPort: 80, PublishedPort: 8080 },
-        { Name: any("http"), Protocol: any("", "tcp", "udp"), PublishMode: any("", "ingress", "host") },
+        { Name: any("http"), Protocol: any("", "tcp", "udp", "UDP"), PublishMode: any("", "ingress", "host", "Host") },
       ),
       having({ TargetPort: 81 }, { PublishedPort: any(0, 8081) }),
     ),

@@ -56,15 +56,15 @@ function readPoolRequest(body: Fields): PoolRequest {
 
 /** For an init or join request. */
 export function readAvailability(request: Fields): NodeSpec_Availability {
-  return request.choice("Availability", { "": ACTIVE, ...AVAILABILITIES });
+  return request.choice("Availability", { "": ACTIVE, ...AVAILABILITIES }, { ignoreCase: true });
 }
 
 export function readNodeSpec(spec: Fields, before: NodeSpec): NodeSpec {
-  const availability = spec.choice("Availability", AVAILABILITIES);
+  const availability = spec.choice("Availability", AVAILABILITIES, { ignoreCase: true });
   return {
     name: spec.string("Name"),
     labels: spec.stringMap("Labels"),
-    role: spec.choice("Role", { worker: NodeRole.WORKER, manager: NodeRole.MANAGER }),
+    role: spec.choice("Role", { worker: NodeRole.WORKER, manager: NodeRole.MANAGER }, { ignoreCase: true }),
     availability,
     drainForce: before.drainForce && availability === DRAIN,
   };

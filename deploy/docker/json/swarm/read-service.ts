@@ -72,9 +72,9 @@ function readPort(port: Fields): PortConfig {
   const { HOST, INGRESS } = PortConfig_PublishMode;
   return {
     name: port.string("Name"),
-    protocol: port.choice("Protocol", { "": TCP, tcp: TCP, udp: UDP, sctp: SCTP }),
+    protocol: port.choice("Protocol", { "": TCP, tcp: TCP, udp: UDP, sctp: SCTP }, { ignoreCase: true }),
     targetPort: port.integer("TargetPort", UINT32),
     publishedPort: port.integer("PublishedPort", UINT32),
-    publishMode: port.choice("PublishMode", { "": INGRESS, ingress: INGRESS, host: HOST }),
+    publishMode: port.choice("PublishMode", { "": INGRESS, ingress: INGRESS, host: HOST }, { ignoreCase: true }),
   };
 }
