@@ -41,6 +41,7 @@ export const ACCEPTED_SERVICES: Readonly<Record<string, Accepted>> = {
   "a port's protocol and mode in capitals": {
     change: { EndpointSpec: { Ports: [{ TargetPort: 80, Protocol: "TCP", PublishMode: "Host" }] } },
   },
+  "a sysctl with slashes": { change: container({ Sysctls: { "net/ipv4/ip_forward": "1" } }) },
   "an empty label key and a long value": { change: { Labels: { "": "", rule: "x".repeat(5_000) } } },
   "a health check without CMD": {
     change: container({ Healthcheck: { Test: ["curl", "localhost"] } }),

@@ -36,7 +36,7 @@ const USER_LENGTH_MAX = 255;
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 /** Only namespaced sysctls are allowed, because any other would change the host. */
 const SYSCTL =
-  /^(?:kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced|domainname)|(?:fs\.mqueue|net)\.[a-zA-Z0-9_./-]+)$/;
+  /^(?:kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced|domainname)|(?:fs\.mqueue|net)\.[a-zA-Z0-9_.-]+)$/;
 
 export function checkContainer({ path, value: spec }: Field<ContainerSpec>): void {
   const at = <K extends keyof ContainerSpec>(key: K, name: string): Field<ContainerSpec[K]> => ({
@@ -157,7 +157,7 @@ function checkSysctls(field: Field<Readonly<Record<string, string>>>): void {
   const names = Object.keys(field.value);
   if (names.length > 128) throw fieldError(field.path, `${field.path} has ${names.length} entries; the maximum is 128`);
   for (const name of names) {
-    if (name.length > 256 || !SYSCTL.test(name) || name.split(/[./]/).includes(""))
+    if (name.length > 256 || !SYSCTL.test(name.replaceAll("/", ".")) || name.split(/[./]/).includes(""))
       throw fieldError(
         field.path,
         `sysctl ${JSON.stringify(name.slice(0, 80))} cannot be set in a container: only net.*, fs.mqueue.* and the kernel's IPC settings are allowed`,

@@ -120,6 +120,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [{ container: { stopGraceMs: -1 } }, /stop_grace_ms -1 is not valid/],
   [{ container: { capabilityAdd: ["NET_NOPE"] } }, /capability_add\[0\] "NET_NOPE"/],
   [{ container: { sysctls: { "kernel.panic": "1" } } }, /cannot be set in a container/],
+  [{ container: { sysctls: { "net/../kernel/panic": "1" } } }, /cannot be set in a container/],
   [{ container: { sysctls: { "net.../etc": "1" } } }, /cannot be set in a container/],
   [{ container: { args: Array.from({ length: 1_025 }, () => "x") } }, /1025 items; the maximum is 1024/],
   [{ container: { command: ["", "x"] } }, /first argument must not be empty/],
