@@ -58,7 +58,8 @@ const IGNORED: Readonly<Record<string, string>> = {
 /** Runtimes that isolate no more than tsswarm's own. */
 const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
 const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
-const LOOSENING = /^((apparmor|systempaths)[:=] ?unconfined|label[:=]disable)$/;
+/** These ask for no more confinement than the default. */
+const HARMLESS = /^((apparmor|systempaths)[:=] ?unconfined|apparmor[:=] ?docker-default|label[:=]disable)$/;
 
 /** Throws InvalidArgument for settings that are unsafe to ignore. */
 export function warnUnsupported(service: Service, scope: StackScope): void {
@@ -77,7 +78,7 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
   for (const option of options.filter(
     (each) => !NO_NEW_PRIVILEGES.test(each) && seccompProfileOf(each) === undefined,
   )) {
-    if (!LOOSENING.test(option))
+    if (!HARMLESS.test(option))
       throw errorAt(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }

@@ -163,6 +163,10 @@ test("warns once about each unsupported key, naming the files that use it", () =
   ]);
 });
 
+test("Docker's default AppArmor profile is ignored with a note", () => {
+  assert.match(shop(web("security_opt: [apparmor=docker-default]")).notes.join(), /docker-default is ignored/);
+});
+
 test("rejects unsupported security settings and invalid values, with their line", () => {
   const refused: readonly (readonly [string, RegExp])[] = [
     [`${web()}networks: {default: {driver_opts: {encrypted: ""}}}`, /encrypted networks are not supported/],
