@@ -64,6 +64,7 @@ import { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./backup/restore.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
+import { UserDirectory } from "./users/directory.ts";
 
 /** Log entries between snapshots, as in SwarmKit. */
 const SNAPSHOT_EVERY = 10_000;
@@ -86,6 +87,7 @@ export class Manager implements GroupManager {
   readonly alerts: Alerts | undefined;
   readonly history: History;
   readonly queries: HistoryQueries;
+  readonly users: UserDirectory;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
@@ -123,6 +125,7 @@ export class Manager implements GroupManager {
     const { postWebhook: post } = options;
     this.alerts = post && new Alerts({ ...options, store, post, logger: options.logger.child("alerts") });
     this.#leadership = leadership;
+    this.users = new UserDirectory({ store, clock: options.clock, catchUp: (signal) => this.#catchUp(signal) });
     const onRoles = (listener: () => void): (() => void) =>
       store.subscribe(({ events }) => {
         const changes = (event: StoreEvent): boolean =>
@@ -380,8 +383,7 @@ export class Manager implements GroupManager {
 
   async hasMajority(signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#leadership.leaderWait().find(signal);
-      await this.#log.readBarrier(signal);
+      await this.#catchUp(signal);
       return true;
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
@@ -399,8 +401,7 @@ export class Manager implements GroupManager {
   }
 
   async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
-    await this.#leadership.leaderWait().find(signal);
-    await this.#log.readBarrier(signal);
+    await this.#catchUp(signal);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
     if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));
     else yield* encryptBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
@@ -422,6 +423,12 @@ export class Manager implements GroupManager {
     await this.#log.close();
     await this.#historyStore.close();
     this.#store.attach(undefined);
+  }
+
+  /** Resolves when the store holds every committed change. Throws Unavailable without a quorum. */
+  async #catchUp(signal: AbortSignal): Promise<void> {
+    await this.#leadership.leaderWait().find(signal);
+    await this.#log.readBarrier(signal);
   }
 
   get #self(): Caller {

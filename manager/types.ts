@@ -19,6 +19,7 @@ import type { ManagerNetwork } from "./rpc/network.ts";
 import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
+import type { UserDirectory } from "./users/directory.ts";
 
 export interface GroupManagerOptions {
   /** The daemon's state directory. The manager uses `manager/` in it. */
@@ -101,6 +102,7 @@ export interface GroupManager extends EventSource {
   /** This manager's own history. Needs no leader. */
   readonly history: History;
   readonly queries: HistoryQueries;
+  readonly users: UserDirectory;
   /**
    * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
    * manager.

@@ -259,7 +259,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon/http",
     files: /^deploy\/daemon\/http\/(?!listeners\/)/,
-    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/(json|credentials)\/|daemon\/(services\/|(machine|options)\.ts$)))/,
+    may: /^(deploy\/daemon\/access\/|proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/(json|credentials)\/|daemon\/(services\/|(machine|options)\.ts$)))/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },

@@ -17,6 +17,7 @@ import { LocalService } from "../../proto/gen/local.ts";
 import { RpcServer, localCaller } from "../../proto/rpc/server.ts";
 import { isInstalled } from "../../proto/base/installed.ts";
 import { VERSION } from "../version.ts";
+import { Gate } from "./access/gate.ts";
 import { type EngineApi, openEngineApi } from "./http/listeners/api.ts";
 import { checkNotDockers, claimSocket, claimStateDir } from "./claim.ts";
 import { controlHandlers, localAccess, localHandlers, withNetworkService } from "./grpc/handlers.ts";
@@ -104,10 +105,16 @@ interface Daemon extends DaemonContext {
 /** Serves both local APIs until the signal aborts. */
 async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   const { api, components, logger, node, options, supervisor } = daemon;
-  const local = localHandlers(node, components);
-  const services = { control: controlHandlers(node), components, role: () => node.role(), clock: systemClock };
+  const gate = new Gate({
+    control: controlHandlers(node),
+    local: localHandlers(node, components),
+    components,
+    manager: () => node.manager(),
+  });
+  const { control, local } = gate;
+  const services = { control, components, role: () => node.role(), clock: systemClock };
   const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
-  const serving = api.run({ ...services, local, manager }, signal);
+  const serving = api.run({ ...services, local, gate, manager }, signal);
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
   server.add(LocalService, local, localAccess(LocalService));
   server.add(ControlService, withNetworkService(services), localAccess(ControlService));

@@ -24,6 +24,8 @@ export function authorOf(
       const { user = "root" } = caller;
       return host === undefined ? user : `${user} on ${host}`;
     }
+    case "user":
+      return `${caller.name} (user)`;
     case "node":
       return `node ${named(caller.nodeId) ?? ""} (${caller.nodeId})`;
     case "anonymous":

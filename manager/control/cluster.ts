@@ -24,15 +24,15 @@ export interface ClusterDeps {
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
 }
 
-export function getCluster({ store }: ClusterDeps, { caller }: CallContext): Cluster {
-  return redactFor(caller, "cluster", theCluster(store.view()));
+export function getCluster({ store }: ClusterDeps, context: CallContext): Cluster {
+  return redactFor(context, "cluster", theCluster(store.view()));
 }
 
 /** Throws OutOfSequence for a stale version. Rotating a token invalidates the old one for future joins. */
 export async function updateCluster(
   { store, rotateTokens }: ClusterDeps,
   request: UpdateClusterRequest,
-  { caller }: CallContext,
+  context: CallContext,
 ): Promise<Cluster> {
   if (request.spec !== undefined) validateClusterSpec(request.spec);
   await store.update((tx) => {
@@ -48,7 +48,7 @@ export async function updateCluster(
       ]),
     });
   });
-  return redactFor(caller, "cluster", theCluster(store.view()));
+  return redactFor(context, "cluster", theCluster(store.view()));
 }
 
 /** Returns the spec to store. New pools apply to future networks only, because each network stores its subnets. */

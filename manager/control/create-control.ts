@@ -115,7 +115,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     setRegistryLogin: (request, context) => setRegistryLogin(deps, request, context),
     listRegistryLogins: (request, context) =>
-      yieldBetweenPages(listRegistryLogins(store.view(), request, context.caller), { clock, signal: context.signal }),
+      yieldBetweenPages(listRegistryLogins(store.view(), request, context), { clock, signal: context.signal }),
     removeRegistryLogin: ({ ref }) => removeRegistryLogin(deps, ref),
 
     createFile: (request) => createFile(deps, request),

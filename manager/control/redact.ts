@@ -1,7 +1,8 @@
 // Redacts stored objects before they leave the managers, by emptying the fields that their kind declares secret.
 
+import { UserRole } from "../../proto/gen/users.ts";
 import { isClusterCredential } from "../../proto/model/image/registry-credentials.ts";
-import type { Caller } from "../../proto/rpc/caller.ts";
+import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
 
@@ -21,10 +22,17 @@ const SECRETS: ReadonlyMap<Kind, readonly Secret[]> = new Map(
 );
 
 /** Returns the object as the caller may see it. Every API response with a kind that has secrets must use this. */
-export function redactFor<K extends Kind>(caller: Caller, kind: K, object: Objects[K]): Objects[K] {
+export function redactFor<K extends Kind>(
+  { caller, user }: Pick<CallContext, "caller" | "user">,
+  kind: K,
+  object: Objects[K],
+): Objects[K] {
   const secrets = SECRETS.get(kind) ?? [];
   if (secrets.length === 0) return object;
-  const isOperator = caller.kind === "local" || (caller.kind === "node" && caller.role === "manager");
+  const isOperator =
+    caller.kind === "local" ||
+    (caller.kind === "node" && caller.role === "manager") ||
+    user?.spec.role === UserRole.ADMIN;
   return secrets
     .filter(({ toOperators }) => !(toOperators && isOperator))
     .reduce((shown, { steps }) => emptied(shown, steps) as Objects[K], object);

@@ -32,7 +32,7 @@ const WEBHOOKS_MAX = 10;
 export async function setWebhook(
   { random, store }: WebhookDeps,
   request: SetWebhookRequest,
-  { caller }: CallContext,
+  context: CallContext,
 ): Promise<SetWebhookResponse> {
   const { href: url, origin } = checkWebhook(request);
   const { caPem, events, keepSecret, secret } = request;
@@ -54,13 +54,13 @@ export async function setWebhook(
       throw fieldError("url", `the cluster already has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
     return { id: webhook.id, created: same === undefined };
   });
-  return { webhook: redactFor(caller, "webhook", findWebhook(store.view(), id)), created };
+  return { webhook: redactFor(context, "webhook", findWebhook(store.view(), id)), created };
 }
 
-export function listWebhooks(view: ReadTx, { caller }: CallContext): ListWebhooksResponse {
+export function listWebhooks(view: ReadTx, context: CallContext): ListWebhooksResponse {
   const all = view.webhooks.all().toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
   return {
-    webhooks: all.map((each) => redactFor(caller, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
+    webhooks: all.map((each) => redactFor(context, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
     waiting: Object.fromEntries(all.map(({ id }) => [id, view.webhookMessages.byWebhook(id).length])),
   };
 }

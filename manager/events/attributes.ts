@@ -130,6 +130,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     facts: { state: enumValueName(DeploymentStep_State, state) },
   }),
+  user: ({ spec }) => ({ type: "user", about: { name: spec.name } }),
   redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
   webhook: ({ delivered, dropped, error, origin }) => ({
     type: "webhook",

@@ -10,7 +10,7 @@ import { KINDS, KIND_NAMES, type Kind } from "../store/kinds.ts";
 import type { LoggedEntry } from "../store/proposer.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-const ANONYMOUS: Caller = { kind: "anonymous", addr: "" };
+const ANONYMOUS: { readonly caller: Caller } = { caller: { kind: "anonymous", addr: "" } };
 
 export const WITH_SECRETS: ReadonlySet<Kind> = new Set(
   KIND_NAMES.filter((kind) => Object.keys(KINDS[kind].secrets).length > 0),

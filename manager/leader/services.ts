@@ -15,7 +15,7 @@ import type { Alerts } from "../alerts/alerts.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
-import { createControl } from "../control/create-control.ts";
+import { type ControlDeps, createControl } from "../control/create-control.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
@@ -35,6 +35,7 @@ import { type Probe, membershipHandlers } from "../membership/handlers.ts";
 import { simulateService, simulateDrain } from "./dry-run.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
+import { authorizeControl } from "../users/authorize-control.ts";
 
 export interface LeaderServicesOptions {
   readonly term: number;
@@ -96,7 +97,7 @@ export class LeaderServices {
       ...{ store, streams, clock, random, logger: logger.child("images") },
       sources: this.imageSources,
     });
-    const control = createControl({
+    const deps: ControlDeps = {
       store: signing,
       clock,
       random,
@@ -114,8 +115,8 @@ export class LeaderServices {
       imageRights: this.imageSources,
       whyImageIsLost,
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
-    });
-    this.control = linearizableControl(withAuthors(control), { log, store });
+    };
+    this.control = linearizableControl(withAuthors(authorizeControl(createControl(deps), deps)), { log, store });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
     this.membership = linearizableWrites(withAuthors(membershipHandlers(members)), { log, store });
   }

@@ -10,8 +10,10 @@ import type { NetworksService } from "../../proto/gen/networks.ts";
 import type { RaftMembershipService, RaftService } from "../../proto/gen/raft.ts";
 import type { CallerKind } from "../../proto/rpc/caller.ts";
 import type { Access } from "../../proto/rpc/server.ts";
+import { CONTROL_PERMISSIONS } from "../users/permissions.ts";
 
-const OPERATORS: readonly CallerKind[] = ["local", "manager"];
+/** A user's call arrives only forwarded by a manager, and then needs its permission (users/permissions.ts). */
+const OPERATORS: readonly CallerKind[] = ["local", "user", "manager"];
 const NODES: readonly CallerKind[] = ["worker", "manager"];
 const MANAGERS: readonly CallerKind[] = ["manager"];
 const ANYONE: readonly CallerKind[] = ["anonymous", "worker", "manager"];
@@ -28,62 +30,9 @@ interface AccessTable {
 }
 
 export const ACCESS: AccessTable = {
-  control: {
-    getCluster: OPERATORS,
-    updateCluster: OPERATORS,
-    getRestore: OPERATORS,
-    applyRestore: OPERATORS,
-    setWebhook: OPERATORS,
-    listWebhooks: OPERATORS,
-    testWebhook: OPERATORS,
-    removeWebhook: OPERATORS,
-    listNodes: OPERATORS,
-    getNode: OPERATORS,
-    updateNode: OPERATORS,
-    removeNode: OPERATORS,
-    listClusterVolumes: OPERATORS,
-    useVolume: OPERATORS,
-    forgetVolume: OPERATORS,
-    createNetwork: OPERATORS,
-    listNetworks: OPERATORS,
-    getNetwork: OPERATORS,
-    removeNetwork: OPERATORS,
-    pruneNetworks: OPERATORS,
-    networkDoctor: OPERATORS,
-    createService: OPERATORS,
-    listServices: OPERATORS,
-    getService: OPERATORS,
-    updateService: OPERATORS,
-    removeService: OPERATORS,
-    steerUpdate: OPERATORS,
-    listRevisions: OPERATORS,
-    deployStack: OPERATORS,
-    removeStack: OPERATORS,
-    cancelDeployment: OPERATORS,
-    watchDeployment: OPERATORS,
-    listTasks: OPERATORS,
-    getTask: OPERATORS,
-    why: OPERATORS,
-    capsules: OPERATORS,
-    setRedis: OPERATORS,
-    stats: OPERATORS,
-    setRegistryLogin: OPERATORS,
-    listRegistryLogins: OPERATORS,
-    removeRegistryLogin: OPERATORS,
-    createFile: OPERATORS,
-    listFiles: OPERATORS,
-    getFile: OPERATORS,
-    updateFile: OPERATORS,
-    setFile: OPERATORS,
-    removeFile: OPERATORS,
-    rebalance: OPERATORS,
-    sendImage: OPERATORS,
-    planService: OPERATORS,
-    planDrain: OPERATORS,
-    watch: OPERATORS,
-    logs: OPERATORS,
-    exec: OPERATORS,
-  },
+  control: Object.fromEntries(
+    Object.keys(CONTROL_PERMISSIONS).map((name) => [name, OPERATORS]),
+  ) as Access<ControlService>,
   dispatcher: {
     session: NODES,
     heartbeat: NODES,

@@ -14,6 +14,7 @@ import {
   Task,
 } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
+import { User } from "../../proto/gen/users.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
   type NormalizedAttachment,
@@ -48,6 +49,7 @@ import type {
   NormalizedWebhook,
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
+import { type NormalizedUser, normalizeUser } from "../../proto/model/users/user.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
@@ -99,6 +101,7 @@ interface Types {
     readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string };
   };
+  readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
   readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
   readonly webhookMessage: {
@@ -225,6 +228,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {},
     secrets: { url: "never shown" },
   },
+  user: { message: User, normalize: normalizeUser, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
   webhook: {
     message: Webhook,
     normalize: withMeta,

@@ -79,6 +79,8 @@ const ATTACHMENTS: Feature = {
   otherwise: "refuse",
 };
 
+const USERS: Feature = { level: 3, what: "a user", fields: ["User"], otherwise: "refuse" };
+
 const WEBHOOKS: Feature = {
   level: 2,
   what: "a webhook",
@@ -296,6 +298,7 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,
+  USERS,
   ATTACHMENTS,
   RESTORE_HOLD,
   VOLUME_HOMES,

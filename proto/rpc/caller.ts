@@ -1,6 +1,7 @@
 // The identity of an RPC caller. The listener determines it once per call, never from the request.
 
 import { sanitizeLine } from "../base/sanitize.ts";
+import type { NormalizedUser } from "../model/users/user.ts";
 
 const USER_LENGTH_MAX = 128;
 
@@ -8,6 +9,8 @@ const USER_LENGTH_MAX = 128;
 export type Caller =
   /** `user` is only recorded and grants no permissions. Absent means root. */
   | { readonly kind: "local"; readonly user?: string }
+  /** Proved that it holds the key. `name` is from its certificate. Each call looks the key up in the store. */
+  | { readonly kind: "user"; readonly name: string; readonly keyHash: string; readonly addr: string }
   | { readonly kind: "anonymous"; readonly addr: string }
   /** The certificate has expired and is unverified. Code that relies on it must check its signature. */
   | { readonly kind: "expired"; readonly addr: string; readonly certificate: string }
@@ -28,7 +31,7 @@ export function sanitizeUserName(name: string): string {
 }
 
 /** The caller kinds used in access tables. */
-export type CallerKind = "local" | "anonymous" | "expired" | "worker" | "manager";
+export type CallerKind = "local" | "user" | "anonymous" | "expired" | "worker" | "manager";
 
 export function callerKind(caller: Caller): CallerKind {
   return caller.kind === "node" ? caller.role : caller.kind;
@@ -40,4 +43,6 @@ export interface CallContext {
   readonly caller: Caller;
   /** ID of the manager that forwarded the call on the caller's behalf. */
   readonly forwardedBy?: string;
+  /** The stored user, once a user's call has been authorized. */
+  readonly user?: NormalizedUser;
 }

@@ -51,9 +51,11 @@ function readCaller(value: string): Caller | undefined {
     if (error instanceof SyntaxError || error instanceof URIError) return undefined;
     throw error;
   }
-  const { kind, addr, certificate, nodeId, role, clusterId, user } = read;
+  const { kind, addr, certificate, nodeId, role, clusterId, user, name, keyHash } = read;
   if (kind === "local") return typeof user === "string" ? { kind, user: sanitizeUserName(user) } : { kind };
   if (typeof addr !== "string") return undefined;
+  if (kind === "user")
+    return typeof name === "string" && typeof keyHash === "string" ? { kind, name, keyHash, addr } : undefined;
   if (kind === "anonymous") return { kind, addr };
   if (kind === "expired") return typeof certificate === "string" ? { kind, addr, certificate } : undefined;
   const isRole = role === "worker" || role === "manager";

@@ -9,6 +9,8 @@ import type { LocalService } from "../../../proto/gen/local.ts";
 import type { EventSource } from "../../../proto/model/monitoring/events.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../../docker/json/responses.ts";
+import type { Gate } from "../access/gate.ts";
+import type { RouteKey } from "../access/route-permissions.ts";
 import type { DaemonOptions } from "../options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
 import type { ApiRequest } from "./server/request.ts";
@@ -18,6 +20,7 @@ export interface Backend {
   /** Calls throw on a node that is not a manager, which results in a 503. */
   readonly control: Handlers<typeof ControlService>;
   readonly local: Handlers<typeof LocalService>;
+  readonly gate: Gate;
   readonly components: AgentComponents;
   /** Does no I/O. */
   readonly role: () => "none" | "worker" | "manager";
@@ -43,6 +46,6 @@ export type CheckedRoute<Key extends keyof CheckedResponses> = Route<RouteRespon
  * Keyed by "METHOD /path". A single `{ref}` in the path matches any text, including slashes, and becomes `request.ref`.
  * The longest matching key wins: "GET /services/{ref}/logs" before "GET /services/{ref}".
  */
-export type Routes = Readonly<Record<`${"GET" | "HEAD" | "POST" | "PUT" | "DELETE"} /${string}`, Route>> & {
+export type Routes = Readonly<Partial<Record<RouteKey, Route>>> & {
   readonly [Key in keyof CheckedResponses]?: CheckedRoute<Key>;
 };

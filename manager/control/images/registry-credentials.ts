@@ -19,7 +19,7 @@ import {
   isClusterCredential,
 } from "../../../proto/model/image/registry-credentials.ts";
 import { type NormalizedRegistryCredential, normalizeRegistryCredential } from "../../../proto/model/objects.ts";
-import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -42,7 +42,7 @@ export const REGISTRIES_MAX = 100;
 export async function setRegistryLogin(
   { random, store }: RegistryLoginDeps,
   { login }: SetRegistryLoginRequest,
-  { caller }: CallContext,
+  context: CallContext,
 ): Promise<RegistryCredential> {
   const spec = login ?? RegistryLogin.create();
   checkCredentials(spec);
@@ -61,18 +61,18 @@ export async function setRegistryLogin(
       normalizeRegistryCredential({ ...RegistryCredential.create({ id: newId(random) }), spec }),
     );
   });
-  return redactFor(caller, "registryCredential", findLogin(store.view(), spec.registry));
+  return redactFor(context, "registryCredential", findLogin(store.view(), spec.registry));
 }
 
 export function* listRegistryLogins(
   view: ReadTx,
   { filters }: ListRequest,
-  caller: Caller,
+  context: CallContext,
 ): Generator<ListRegistryLoginsResponse> {
   const found = sharedLogins(view).filter(compileFilters(filters, FILTERS));
   const shown = found
     .sort((a, b) => compareText(a.spec.registry, b.spec.registry))
-    .map((credential) => redactFor(caller, "registryCredential", credential));
+    .map((credential) => redactFor(context, "registryCredential", credential));
   for (const page of paginate(shown, RegistryCredential)) yield { credentials: [...page] };
 }
 

@@ -1,7 +1,7 @@
 // Watches the cluster: optionally the existing objects, then every committed change of the requested kinds.
 
 import { StoreChange, type WatchMessage, type WatchRequest } from "../../../proto/gen/control.ts";
-import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { type StoreEvent, changeOf, createdEvent } from "../../store/events.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "../../store/kinds.ts";
@@ -18,7 +18,7 @@ import { invalidField, fieldError } from "../validate/fields.ts";
 export async function* watch(
   store: Store,
   request: WatchRequest,
-  { signal, caller }: CallContext,
+  context: CallContext,
 ): AsyncGenerator<WatchMessage, void, undefined> {
   const wants = selection(request);
   const pages = (events: readonly StoreEvent[]): Iterable<readonly StoreChange[]> =>
@@ -26,10 +26,10 @@ export async function* watch(
       events
         .values()
         .filter(wants)
-        .map((event) => changeFor(caller, event)),
+        .map((event) => changeFor(context, event)),
       StoreChange,
     );
-  const later = committedChanges(store, signal);
+  const later = committedChanges(store, context.signal);
   const view = store.view();
   const present = request.includePresent ? presentOf(view) : [];
   const { version } = view;
@@ -62,7 +62,7 @@ function presentOf(view: ReadTx): readonly StoreEvent[] {
   return KIND_NAMES.flatMap((kind) => view[`${kind}s` as const].all().map((object) => createdEvent(kind, object)));
 }
 
-function changeFor(caller: Caller, event: StoreEvent): StoreChange {
-  const shown = redactFor(caller, event.kind, event.object);
+function changeFor(context: CallContext, event: StoreEvent): StoreChange {
+  const shown = redactFor(context, event.kind, event.object);
   return changeOf(shown === event.object ? event : ({ ...event, object: shown } as StoreEvent));
 }

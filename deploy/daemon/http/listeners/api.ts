@@ -3,6 +3,7 @@
 
 import { aborted } from "../../../../proto/base/abort.ts";
 import { linkSockets } from "../../../../proto/base/socket-links.ts";
+import { gateRoutes } from "../../access/routes.ts";
 import { ApiServer } from "../server/server.ts";
 import type { Backend } from "../route.ts";
 import { ROUTES } from "../routes.ts";
@@ -12,13 +13,16 @@ import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
   /** Serves requests until the signal aborts. */
-  run(deps: Pick<Backend, "control" | "local" | "components" | "manager" | "role">, signal: AbortSignal): Promise<void>;
+  run(
+    deps: Pick<Backend, "control" | "local" | "gate" | "components" | "manager" | "role">,
+    signal: AbortSignal,
+  ): Promise<void>;
 }
 
 export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
   const logger = parent.child("api");
   const ready = Promise.withResolvers<Backend>();
-  const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
+  const server = new ApiServer({ routes: gateRoutes(ROUTES), backend: ready.promise, clock, logger });
   const activated = takeActivatedSockets(process.env, process.pid);
   const listeners = await ApiListeners.open({
     ...options.api,

@@ -1,0 +1,38 @@
+// The permission that a user needs for each of the node's RPCs. A method that is missing here does not compile.
+
+import type { LocalService } from "../../../proto/gen/local.ts";
+import type { Permissions } from "../../../proto/model/users/permissions.ts";
+
+export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
+  version: "view",
+  info: "view",
+  swarmInit: "admin",
+  swarmJoin: "admin",
+  swarmLeave: "admin",
+  shutdown: "admin",
+  backup: "admin",
+  restoreCluster: "admin",
+  openPast: "view",
+  readPast: "view",
+  diffPast: "view",
+  loadImage: "admin",
+  importImage: "admin",
+  listImages: "admin",
+  inspectImage: "admin",
+  tagImage: "admin",
+  removeImage: "admin",
+  resolveImage: "deploy",
+  pullImage: "admin",
+  pushImage: "admin",
+  saveImages: "admin",
+  imageHistory: "admin",
+  pruneImages: "admin",
+  searchImages: "admin",
+  checkLogin: "admin",
+  diskUsage: "admin",
+  createVolume: "admin",
+  listVolumes: "admin",
+  inspectVolume: "admin",
+  removeVolume: "admin",
+  pruneVolumes: "admin",
+};

@@ -1,0 +1,27 @@
+// Authorizes users' calls of the cluster API on the leader, whichever manager and protocol they arrived by. The user is
+// looked up for every call, so a change takes effect at once.
+
+import { ControlService } from "../../proto/gen/control.ts";
+import { limitedUser, requirePermission } from "../../proto/model/users/permissions.ts";
+import { intercept, invoke, rpcName } from "../../proto/rpc/intercept.ts";
+import type { ClusterControl } from "../control/cluster-control.ts";
+import type { ControlDeps } from "../control/create-control.ts";
+import { deployerControl } from "./deployer/control.ts";
+import { findUser } from "./directory.ts";
+import { CONTROL_PERMISSIONS } from "./permissions.ts";
+import { restrictReads } from "./view/control.ts";
+
+/** Other callers pass unchanged: the access table and `checkOperator` have admitted them. */
+export function authorizeControl(control: ClusterControl, deps: ControlDeps): ClusterControl {
+  return intercept(ControlService, (call) => {
+    const { caller } = call.context;
+    if (caller.kind !== "user") return invoke(control, call);
+    const user = findUser(deps.store.view(), caller.keyHash, deps.clock.now());
+    const permission = CONTROL_PERMISSIONS[call.name];
+    requirePermission(user, permission, rpcName(call.name));
+    const context = { ...call.context, user };
+    if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
+    const handlers = permission === "deploy" ? deployerControl(deps, user) : control;
+    return invoke(restrictReads(handlers, deps, user), { ...call, context });
+  });
+}

@@ -1,0 +1,66 @@
+// Finds users by their credentials in this manager's copy of the state.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { NormalizedUser } from "../../proto/model/users/user.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** Throws Unauthenticated unless the key is a valid credential of an active user. */
+export function findUser(view: ReadTx, keyHash: string, nowMs: number): NormalizedUser {
+  for (const user of view.users.all()) {
+    const credential = user.credentials.find((each) => each.keyHash === keyHash);
+    if (credential === undefined) continue;
+    const { name } = user.spec;
+    if (credential.expiresAtMs <= nowMs)
+      throw unauthenticated(
+        `the credential of user ${name} has expired; an admin can replace it with \`tsswarm user rotate ${name}\``,
+      );
+    if (user.suspended)
+      throw unauthenticated(`user ${name} is suspended; an admin can run \`tsswarm user update --resume ${name}\``);
+    return user;
+  }
+  throw unauthenticated("this credential was rotated or its user was removed; ask an admin for a new context");
+}
+
+function unauthenticated(message: string): SwarmError {
+  return new SwarmError("Unauthenticated", message);
+}
+
+export interface UserDirectoryOptions {
+  readonly store: Pick<Store, "subscribe" | "view">;
+  readonly clock: Clock;
+  /** Resolves when the store holds every committed change. */
+  readonly catchUp: (signal: AbortSignal) => Promise<void>;
+}
+
+export class UserDirectory {
+  readonly #options: UserDirectoryOptions;
+
+  constructor(options: UserDirectoryOptions) {
+    this.#options = options;
+  }
+
+  /** Like `find`, but never uses stale state. Throws Unavailable without a quorum. */
+  async authenticate(keyHash: string, signal: AbortSignal): Promise<NormalizedUser> {
+    await this.#options.catchUp(signal);
+    return this.find(keyHash);
+  }
+
+  /** Throws Unauthenticated unless the key is a valid credential of an active user. */
+  find(keyHash: string): NormalizedUser {
+    const { clock, store } = this.#options;
+    return findUser(store.view(), keyHash, clock.now());
+  }
+
+  exist(): boolean {
+    return this.#options.store.view().users.count() > 0;
+  }
+
+  /** Calls the listener when users may have changed. Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void {
+    return this.#options.store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => kind === "user")) listener();
+    });
+  }
+}

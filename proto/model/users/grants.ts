@@ -1,0 +1,51 @@
+// Grants: exceptions that an admin makes for a deployer, written as "kind=value". A value that ends in "*" matches any
+// text with that prefix.
+
+import { denied } from "./permissions.ts";
+import type { NormalizedUser } from "./user.ts";
+
+export const GRANT_KINDS = [
+  "port",
+  "network",
+  "volume",
+  "secret",
+  "config",
+  "bind",
+  "capability",
+  "image",
+  "build",
+  "login",
+] as const;
+
+export type GrantKind = (typeof GRANT_KINDS)[number];
+
+/** What a request needs. A port is "80" or "53/udp". */
+export interface Grant {
+  readonly kind: GrantKind;
+  readonly value: string;
+}
+
+export function isGranted({ spec }: NormalizedUser, { kind, value }: Grant): boolean {
+  return spec.allow.some((text) => {
+    if (!text.startsWith(`${kind}=`)) return false;
+    const pattern = text.slice(kind.length + 1);
+    if (kind === "port" && pattern !== "*") return isInPortRange(value, pattern);
+    return pattern.endsWith("*") ? value.startsWith(pattern.slice(0, -1)) : value === pattern;
+  });
+}
+
+/** Throws PermissionDenied naming every missing grant. `action` continues "may not ...". */
+export function requireGrant(user: NormalizedUser, action: string, ...grants: readonly Grant[]): void {
+  const missing = grants.filter((grant) => !isGranted(user, grant)).map(({ kind, value }) => `${kind}=${value}`);
+  if (missing.length === 0) return;
+  const fix = `tsswarm user update ${missing.map((text) => `--allow-add ${text} `).join("")}${user.spec.name}`;
+  throw denied(user, `may not ${action} without the grant ${missing.join(", ")}; an admin can add it with \`${fix}\``);
+}
+
+const PORTS = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/;
+
+function isInPortRange(value: string, range: string): boolean {
+  const [, port, end = port, protocol = "tcp"] = PORTS.exec(value) ?? [];
+  const [, first, last = first, granted = "tcp"] = PORTS.exec(range) ?? [];
+  return protocol === granted && Number(port) >= Number(first) && Number(end) <= Number(last);
+}

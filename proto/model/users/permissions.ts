@@ -1,0 +1,62 @@
+// What each role may do. Every RPC and route declares one permission, and its handler may restrict viewers and
+// deployers further.
+
+import { assert } from "../../base/assert.ts";
+import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { UserRole } from "../../gen/users.ts";
+import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
+
+export type Permission = "view" | "deploy" | "admin";
+
+/** The permission that each method of a service requires. */
+export type Permissions<S> = { readonly [K in keyof S]: Permission };
+
+const ROLES: Readonly<Record<Permission, readonly UserRole[]>> = {
+  view: [UserRole.VIEWER, UserRole.DEPLOYER, UserRole.ADMIN],
+  deploy: [UserRole.DEPLOYER, UserRole.ADMIN],
+  admin: [UserRole.ADMIN],
+};
+
+/** A PermissionDenied error. `what` continues "user ci (deployer) ...". */
+export function denied({ spec }: NormalizedUser, what: string): SwarmError {
+  return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`, {
+    details: { denied: spec.name },
+  });
+}
+
+/** Whether the error was made by `denied`, on any manager. Other PermissionDenied errors are not about the caller. */
+export function isDenial(error: unknown): error is SwarmError {
+  return isSwarmError(error, "PermissionDenied") && error.details["denied"] !== undefined;
+}
+
+/** Throws PermissionDenied unless the user's role has the permission. `call` names the RPC or route. */
+export function requirePermission(user: NormalizedUser, permission: Permission, call: string): void {
+  if (ROLES[permission].includes(user.spec.role)) return;
+  const roles = ROLES[permission].map((role) => ROLE_NAMES[role]).join(" or ");
+  throw denied(user, `may not call ${call}: it requires the ${roles} role`);
+}
+
+/** The caller of an authorized call, if that is a viewer or deployer. Undefined for callers with full access. */
+export function limitedUser(context: {
+  readonly caller: { readonly kind: string };
+  readonly user?: NormalizedUser;
+}): NormalizedUser | undefined {
+  if (context.caller.kind !== "user") return undefined;
+  assert(context.user !== undefined, "a user's call is authorized before it is handled");
+  return context.user.spec.role === UserRole.ADMIN ? undefined : context.user;
+}
+
+/** `stack` is undefined for an object outside any stack. */
+export function ownsStack({ spec }: NormalizedUser, stack: string | undefined): boolean {
+  if (spec.role === UserRole.ADMIN) return true;
+  return spec.role === UserRole.DEPLOYER && stack !== undefined && spec.stacks.includes(stack);
+}
+
+/** Throws PermissionDenied unless the user owns the stack. */
+export function requireStack(user: NormalizedUser, stack: string | undefined): void {
+  if (ownsStack(user, stack)) return;
+  if (stack === undefined || stack === "")
+    throw denied(user, "has no access to objects outside a stack: that requires the admin role");
+  const fix = `tsswarm user update --stack-add ${stack} ${user.spec.name}`;
+  throw denied(user, `has no access to stack ${stack}; an admin can grant it with \`${fix}\``);
+}

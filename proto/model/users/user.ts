@@ -1,0 +1,23 @@
+// The stored form of a user, and the name by which clients verify a manager.
+
+import { Meta } from "../../gen/objects.ts";
+import { type User, UserLimits, UserRole, UserSpec } from "../../gen/users.ts";
+
+/** Every manager's certificate for users has this name, so that clients can verify it at any address. */
+export const USER_SERVER_NAME = "tsswarm-manager";
+
+export type NormalizedUser = User & {
+  readonly meta: Meta;
+  readonly spec: UserSpec & { readonly limits: UserLimits };
+};
+
+export const ROLE_NAMES: Readonly<Record<UserRole, string>> = {
+  [UserRole.VIEWER]: "viewer",
+  [UserRole.DEPLOYER]: "deployer",
+  [UserRole.ADMIN]: "admin",
+};
+
+export function normalizeUser(user: User): NormalizedUser {
+  const spec = user.spec ?? UserSpec.create();
+  return { ...user, meta: user.meta ?? Meta.create(), spec: { ...spec, limits: spec.limits ?? UserLimits.create() } };
+}
