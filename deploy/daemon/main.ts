@@ -17,6 +17,7 @@ import { LocalService } from "../../proto/gen/local.ts";
 import { RpcServer, localCaller } from "../../proto/rpc/server.ts";
 import { isInstalled } from "../../proto/base/installed.ts";
 import { VERSION } from "../version.ts";
+import { AuditLog } from "./access/audit/log.ts";
 import { Gate } from "./access/gate.ts";
 import { type EngineApi, openEngineApi } from "./http/listeners/api.ts";
 import { checkNotDockers, claimSocket, claimStateDir } from "./claim.ts";
@@ -105,9 +106,11 @@ interface Daemon extends DaemonContext {
 /** Serves both local APIs until the signal aborts. */
 async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   const { api, components, logger, node, options, supervisor } = daemon;
+  const audit = new AuditLog({ stateDir: options.stateDir, clock: systemClock, logger: logger.child("access") });
   const gate = new Gate({
     control: controlHandlers(node),
-    local: localHandlers(node, components),
+    local: localHandlers(node, components, audit),
+    audit,
     components,
     manager: () => node.manager(),
   });

@@ -1,13 +1,15 @@
-// Authorizes calls on the daemon that took them. gRPC and the Docker API reach handlers only through the gate. Callers
-// on the local sockets have full access. Users are looked up for every call.
+// Authorizes calls on the daemon that took them, and audits execs and denials. gRPC and the Docker API reach handlers
+// only through the gate. Callers on the local sockets have full access. Users are looked up for every call.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
-import type { ControlService } from "../../../proto/gen/control.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
 import { type Permission, limitedUser, requirePermission } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { intercept, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
-import type { Handlers } from "../../../proto/rpc/methods.ts";
+import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
+import type { Handlers, Service } from "../../../proto/rpc/methods.ts";
+import type { AuditLog } from "./audit/log.ts";
+import { auditedExec } from "./audit/task-exec.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
@@ -16,12 +18,17 @@ import { restrictLocalReads } from "./view/local.ts";
 export class Gate {
   readonly control: Handlers<ControlService>;
   readonly local: Handlers<LocalService>;
+  readonly audit: AuditLog;
   readonly #deps: GateDeps;
+  /** A denial passes through the gate twice if a route made the call. */
+  readonly #audited = new WeakSet<Error>();
 
   constructor(deps: GateDeps) {
     this.#deps = deps;
-    this.control = deps.control;
-    this.local = intercept(LocalService, async (call) => {
+    this.audit = deps.audit;
+    const control = this.#guard(ControlService, deps.control, (call) => invoke(deps.control, call));
+    this.control = { ...control, exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context) };
+    this.local = this.#guard(LocalService, deps.local, async (call) => {
       const permission = LOCAL_PERMISSIONS[call.name];
       const context = await this.authorize(call.context, permission, rpcName(call.name));
       const user = limitedUser(context);
@@ -39,5 +46,38 @@ export class Gate {
     const user = await this.#deps.manager().users.authenticate(caller.keyHash, signal);
     requirePermission(user, permission, call);
     return { ...context, user };
+  }
+
+  /** Writes the error to the audit log if it, or its cause, denied a user's call. Never rejects. */
+  async auditFailure({ caller }: CallContext, call: string, error: unknown): Promise<void> {
+    const denial = error instanceof Error && !isSwarmError(error) ? error.cause : error;
+    if (caller.kind === "local" || !isSwarmError(denial, "PermissionDenied", "Unauthenticated")) return;
+    if (this.#audited.has(denial)) return;
+    this.#audited.add(denial);
+    await this.audit.denial(caller, call, denial.message);
+  }
+
+  /** Local callers go straight to `handlers`, and all others to `serve`. */
+  #guard<S extends Service>(service: S, handlers: Handlers<S>, serve: (call: Call<S>) => unknown): Handlers<S> {
+    const fail = async ({ context, name }: Call<S>, error: unknown): Promise<never> => {
+      await this.auditFailure(context, rpcName(name), error);
+      throw error;
+    };
+    async function* stream(call: Call<S>): AsyncGenerator {
+      try {
+        yield* (await serve(call)) as AsyncIterable<unknown>;
+      } catch (error) {
+        await fail(call, error);
+      }
+    }
+    const entries = Object.entries(service).map(([name, { responseStream }]) => [
+      name,
+      (input: unknown, context: CallContext): unknown => {
+        const call = { name, input, context };
+        if (context.caller.kind === "local") return invoke(handlers, call);
+        return responseStream ? stream(call) : Promise.try(serve, call).catch((error: unknown) => fail(call, error));
+      },
+    ]);
+    return Object.fromEntries(entries) as Handlers<S>;
   }
 }

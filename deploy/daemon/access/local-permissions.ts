@@ -10,6 +10,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   swarmJoin: "admin",
   swarmLeave: "admin",
   shutdown: "admin",
+  readAudit: "admin",
   backup: "admin",
   restoreCluster: "admin",
   openPast: "view",

@@ -9,7 +9,19 @@ export function gateRoutes(routes: Routes): Routes {
   const permissions: Readonly<Record<string, Permission>> = ROUTE_PERMISSIONS;
   const entries = Object.entries<Route>(routes).map(([key, route]): [string, Route] => {
     const permission = defined(permissions[key], `the permission of ${key}`);
-    return [key, async (request, backend) => route(await backend.gate.authorize(request, permission, key), backend)];
+    const gated: Route = async (request, backend) => {
+      try {
+        return await route(await backend.gate.authorize(request, permission, key), backend);
+      } catch (error) {
+        await backend.gate.auditFailure(
+          request,
+          key.replace("{ref}", () => request.ref),
+          error,
+        );
+        throw error;
+      }
+    };
+    return [key, gated];
   });
   return Object.fromEntries(entries);
 }

@@ -16,6 +16,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { Access } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
+import type { AuditLog } from "../access/audit/log.ts";
 import type { SwarmNode } from "../node.ts";
 import type { NetworkServiceDeps } from "../services/network-lookup.ts";
 import { createClusterNetwork, removeClusterNetwork, withFreeNetworkNames } from "../services/networks.ts";
@@ -54,6 +55,7 @@ export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof Co
 export function localHandlers(
   node: SwarmNode,
   { kernelWarning }: Pick<AgentComponents, "kernelWarning">,
+  audit: AuditLog,
 ): Handlers<typeof LocalService> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => ({
     ...(await response),
@@ -75,6 +77,7 @@ export function localHandlers(
       await node.shutDown();
       return {};
     },
+    readAudit: (request) => audit.read(request),
     openPast: (request, context) => node.manager().queries.openPast(request, context),
     readPast: (request, context) => node.manager().queries.readPast(request, context),
     diffPast: (request, context) => node.manager().queries.diffPast(request, context),

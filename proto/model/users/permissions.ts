@@ -2,7 +2,7 @@
 // deployers further.
 
 import { assert } from "../../base/assert.ts";
-import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { SwarmError } from "../../base/errors.ts";
 import { UserRole } from "../../gen/users.ts";
 import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
 
@@ -19,14 +19,7 @@ const ROLES: Readonly<Record<Permission, readonly UserRole[]>> = {
 
 /** A PermissionDenied error. `what` continues "user ci (deployer) ...". */
 export function denied({ spec }: NormalizedUser, what: string): SwarmError {
-  return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`, {
-    details: { denied: spec.name },
-  });
-}
-
-/** Whether the error was made by `denied`, on any manager. Other PermissionDenied errors are not about the caller. */
-export function isDenial(error: unknown): error is SwarmError {
-  return isSwarmError(error, "PermissionDenied") && error.details["denied"] !== undefined;
+  return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`);
 }
 
 /** Throws PermissionDenied unless the user's role has the permission. `call` names the RPC or route. */

@@ -11,10 +11,10 @@ import { logOutput } from "./logs.ts";
 
 const TERMINAL_CELLS_MAX = 65_535;
 
-export const attach: Route = async (request, { clock, components }) => {
+export const attach: Route = async (request, { clock, components, gate }) => {
   const { query, ref, signal } = request;
   const container = components.engine.find(ref);
-  const { config, state } = container.view();
+  const { config, name, state } = container.view();
   const { tty, logDriver } = config.container;
   const keys = DetachKeys.of(query.string("detachKeys"));
   const streams = { stdout: query.boolean("stdout"), stderr: query.boolean("stderr") };
@@ -25,6 +25,7 @@ export const attach: Route = async (request, { clock, components }) => {
     endsWithInput: !config.options.stdinOnce || (!streams.stdout && !streams.stderr),
     onDetach: () => container.publish("detach"),
   };
+  if (wanted.stdin) await gate.audit.exec(request.caller, `container ${name}`, undefined);
   const live = query.boolean("stream")
     ? new AttachSession(await container.attach(wanted, signal), wanted, signal)
     : undefined;

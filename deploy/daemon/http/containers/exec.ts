@@ -37,13 +37,14 @@ const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { co
   return json({ Id: container.createExec(config).id }, 201);
 };
 
-const start: Route = async (request, { components }) => {
+const start: Route = async (request, { components, gate }) => {
   const body = await request.json();
   const exec = components.engine.findExec(request.ref);
   const container = components.engine.find(exec.containerId);
   const { config } = exec;
   // This request's Tty decides whether the output is framed, regardless of the exec's own setting.
   const [isRaw, isDetached] = [body.boolean("Tty"), body.boolean("Detach")];
+  await gate.audit.exec(request.caller, `container ${container.view().name}`, config.args[0]);
   const attachment = await exec.start({ size: readConsoleSize(body) ?? config.size, isDetached }, request.signal);
   if (isDetached) {
     attachment.close();

@@ -1,0 +1,42 @@
+// Records an exec or attach in a task before the request reaches the leader.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { StreamFrame } from "../../../../proto/gen/streams.ts";
+import { normalizeTask } from "../../../../proto/model/objects.ts";
+import { taskName } from "../../../../proto/model/task/name.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import type { GateDeps } from "../deps.ts";
+
+/** Passes the client's frames on. */
+export function auditedExec(
+  { audit, control }: Pick<GateDeps, "audit" | "control">,
+  frames: AsyncIterable<StreamFrame>,
+  context: CallContext,
+): AsyncIterable<StreamFrame> {
+  const nameOf = (ref: string): Promise<string> =>
+    control.getTask({ ref }, context).then(
+      (task) => taskName(normalizeTask(task)),
+      (error: unknown) => {
+        if (!isSwarmError(error)) throw error;
+        return ref;
+      },
+    );
+  const source = frames[Symbol.asyncIterator]();
+  let isFirst = true;
+  // A generator's `return` would wait for a pending frame, so this is a plain iterator.
+  const audited: AsyncIterator<StreamFrame> = {
+    next: async () => {
+      const next = await source.next();
+      const frame = next.done === true || !isFirst ? undefined : next.value.frame;
+      isFirst = false;
+      if (frame?.$case === "open") {
+        const { kind, taskId } = frame.value;
+        const program = kind?.$case === "exec" ? (kind.value.args[0] ?? "") : undefined;
+        await audit.exec(context.caller, `task ${await nameOf(taskId)}`, program);
+      }
+      return next;
+    },
+    return: async () => (await source.return?.()) ?? { done: true, value: undefined },
+  };
+  return { [Symbol.asyncIterator]: () => audited };
+}
