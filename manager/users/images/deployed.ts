@@ -1,0 +1,29 @@
+// The services of a deployer's stacks, and the images that they have been given, by the deployer or by an admin.
+
+import { type ServiceImage, imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
+import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { specsOf } from "../../../proto/model/service/working-spec.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+export function ownServices(view: ReadTx, user: NormalizedUser): readonly NormalizedService[] {
+  return view.services.all().filter(({ spec }) => ownsStack(user, spec.labels[STACK_LABEL]));
+}
+
+/** Whether one of the user's services runs this image or can roll back to it. */
+export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceImage): boolean {
+  const digest = imageDigestOf(wanted);
+  const isSame = (other: ServiceImage): boolean =>
+    imageDigestOf(other) === digest &&
+    (other.image === wanted.image ||
+      (digest !== undefined && repositoryOfImage(other.image) === repositoryOfImage(wanted.image)));
+  return ownServices(view, user).some((service) =>
+    [...specsOf(service), ...view.revisions.byService(service.id).map(({ spec }) => spec)].some(({ task }) =>
+      imagesOf(task.container).some(isSame),
+    ),
+  );
+}
