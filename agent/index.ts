@@ -11,6 +11,7 @@ export { createPreparer } from "./container/prepare.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";
 export { type IssuedIdentity, NodeIdentity } from "./identity/identity.ts";
+export { JoinKey } from "./identity/join-key.ts";
 export { joinCluster, renewingIssuer } from "./identity/join.ts";
 export type * from "./image/content.ts";
 export type * from "./image/store/api.ts";

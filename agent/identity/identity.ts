@@ -17,7 +17,7 @@ import {
   writeIdentity,
   writeNextKey,
 } from "./files.ts";
-import { newKeyAndRequest } from "./csr.ts";
+import { type KeyAndRequest, newKeyAndRequest } from "./csr.ts";
 
 /** Renewal happens at a random point between these fractions of a certificate's lifetime. */
 const RENEW_FROM = 0.5;
@@ -65,7 +65,7 @@ export class NodeIdentity {
   /** Creates an identity. Throws FailedPrecondition if one exists. If the issuer throws, nothing is stored. */
   static async create(
     options: IdentityOptions,
-    issue: { readonly issuer: Issuer; readonly managers: readonly string[] },
+    issue: Omit<Wanted, "before">,
     signal: AbortSignal,
   ): Promise<NodeIdentity> {
     if ((await readIdentity(options.dir)) !== undefined) {
@@ -172,12 +172,14 @@ export function renewalAt(info: Pick<IdentityInfo, "issuedAtMs" | "expiresAtMs">
 interface Wanted {
   readonly issuer: Issuer;
   readonly managers: readonly string[];
+  /** A new key by default. */
+  readonly key?: KeyAndRequest | undefined;
   /** Absent for a new node. */
   readonly before?: StoredIdentity;
 }
 
 async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise<StoredIdentity> {
-  const { keyPem, csrPem } = await newKeyAndRequest();
+  const { keyPem, csrPem } = wanted.key ?? (await newKeyAndRequest());
   await writeNextKey(dir, keyPem);
   let issued: IssuedIdentity;
   let info: IdentityInfo;

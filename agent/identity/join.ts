@@ -16,6 +16,7 @@ import {
   clientCredentials,
   uncheckedCredentials,
 } from "../../proto/rpc/tls.ts";
+import type { KeyAndRequest } from "./csr.ts";
 import { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity.ts";
 
 /** Opens a channel to host:port. In production this is `tlsChannel`. */
@@ -28,6 +29,8 @@ export interface JoinOptions extends IdentityOptions {
   readonly token: string;
   readonly availability: NodeSpec_Availability;
   readonly dial: Dial;
+  /** From `JoinKey`. A new key by default. */
+  readonly key?: KeyAndRequest;
 }
 
 const REPLY_TIMEOUT_MS = 5_000;
@@ -54,7 +57,7 @@ export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<
       const request = { csrPem, token: options.token.trim(), availability: options.availability };
       return issueFrom(options.dial(address, security), { request, signal: until, caDigest });
     });
-  return NodeIdentity.create(options, { issuer, managers: options.remotes }, signal);
+  return NodeIdentity.create(options, { issuer, managers: options.remotes, key: options.key }, signal);
 }
 
 /**

@@ -22,6 +22,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "swarm join-token": [
     ["Print the command that adds a worker", "tsswarm swarm join-token worker"],
     ["Replace the manager token", "tsswarm swarm join-token --rotate manager"],
+    ["Create a token for one node", "tsswarm swarm join-token worker --expires 1h --uses 1 --label zone=a"],
   ],
   "node ls": [
     ["List all nodes", "tsswarm node ls"],

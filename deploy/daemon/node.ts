@@ -10,6 +10,7 @@ import {
   NodeIdentity,
   createImageHandlers,
   createVolumeHandlers,
+  JoinKey,
   killOrphans,
   joinCluster,
   withChanges,
@@ -77,6 +78,7 @@ export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
   readonly volumeHandlers: ReturnType<typeof createVolumeHandlers>;
   readonly #options: SwarmNodeOptions;
+  readonly #joinKey = new JoinKey();
   #membership: Membership | undefined;
   #busy = false;
   #shutdown: Promise<void> | undefined;
@@ -235,7 +237,14 @@ export class SwarmNode {
       try {
         await writeAddresses(this.#nodeDir, addresses);
         const identity = await joinCluster(
-          { ...this.#identityOptions(), remotes, token, availability, dial: tlsChannel },
+          {
+            ...this.#identityOptions(),
+            remotes,
+            token,
+            availability,
+            dial: tlsChannel,
+            key: await this.#joinKey.for(token),
+          },
           signal,
         );
         const { nodeId, role } = identity.info;
@@ -245,6 +254,7 @@ export class SwarmNode {
             : undefined;
         const membership = await this.#open(identity, { addresses, part }, signal);
         await this.#untilSession(membership, signal);
+        this.#joinKey.clear();
         return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
       } catch (error) {
         await this.#rollBack();

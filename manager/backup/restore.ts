@@ -1,5 +1,5 @@
 // Builds a new Raft group's initial state from a backup, with this node as the only manager and a new certificate for
-// it. Services, tasks, workers, tokens and the CA are unchanged.
+// it. Services, tasks, workers, the permanent join tokens and the CA are unchanged.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -9,6 +9,7 @@ import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
+import { revoked } from "../../proto/model/stored-join-token.ts";
 import type { RestoreGroupRequest } from "../types.ts";
 import { type Backup, decodeBackup } from "./format.ts";
 import { decryptBackup } from "./encryption.ts";
@@ -63,6 +64,10 @@ export async function restoreGroup(
     };
     if (known === undefined) tx.nodes.create(self);
     else tx.nodes.update(self);
+  });
+  await draft.update((tx) => {
+    // They may have been used or revoked since the backup.
+    for (const token of tx.joinTokens.all()) tx.joinTokens.update(revoked(token, "a restore from a backup"));
   });
   await endDeployments(draft);
   await dropEarlierHold(draft);

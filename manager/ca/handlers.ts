@@ -2,7 +2,7 @@
 // certificate, and writes the Node object. The access table decides which calls need no certificate.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { IssueNodeCertificateRequest, IssueNodeCertificateResponse, NodeCaService } from "../../proto/gen/ca.ts";
@@ -10,7 +10,6 @@ import { Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { JOIN_TOKEN_LENGTH_MAX } from "../../proto/model/join-token.ts";
 import { type NormalizedCluster, type NormalizedNode, normalizeNode } from "../../proto/model/objects.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -18,8 +17,8 @@ import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { admit, storeAdmitted } from "./admission.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
-import { roleOfToken } from "./tokens.ts";
 
 export interface NodeCaOptions {
   readonly store: Pick<Store, "update" | "view">;
@@ -73,24 +72,25 @@ class NodeCa {
   }
 
   async #join(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
-    const { store, random, logger } = this.#options;
+    const { clock, store, random, logger } = this.#options;
     const from = "addr" in caller ? caller.addr : "this machine";
-    const role =
-      request.token.length > JOIN_TOKEN_LENGTH_MAX ? undefined : roleOfToken(request.token, this.cluster().rootCa);
-    if (role === undefined) {
-      logger.warn("rejected a join request with an invalid token", { from });
-      throw new SwarmError(
-        "PermissionDenied",
-        "invalid join token: it is not a current token of this cluster; run `tsswarm swarm join-token worker` (or manager) on a manager to get one",
-      );
+    // Without a cluster, no token is known to be invalid.
+    this.cluster();
+    try {
+      const admitted = admit(store.view(), request, clock.now());
+      const { role, stored } = admitted;
+      const nodeId = admitted.node?.id ?? newId(random);
+      const response = await this.#sign(request, { nodeId, role });
+      const spec = NodeSpec.create({ role: response.role, availability: availability(request.availability) });
+      const node = Node.create({ id: nodeId, role: response.role, spec, certExpiresAtMs: response.certExpiresAtMs });
+      await store.update((tx) => storeAdmitted(tx, request, { admitted, node: normalizeNode(node) }));
+      logger.info("a node joined", { node: nodeId, role, from, ...(stored && { token: stored.id }) });
+      return response;
+    } catch (error) {
+      if (isSwarmError(error, "PermissionDenied"))
+        logger.warn("rejected a join request with an invalid token", { from });
+      throw error;
     }
-    const nodeId = newId(random);
-    const response = await this.#sign(request, { nodeId, role });
-    const spec = NodeSpec.create({ role: response.role, availability: availability(request.availability) });
-    const node = Node.create({ id: nodeId, role: response.role, spec, certExpiresAtMs: response.certExpiresAtMs });
-    await store.update((tx) => tx.nodes.create(normalizeNode(node)));
-    logger.info("a node joined", { node: nodeId, role, from });
-    return response;
   }
 
   async #renew(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {

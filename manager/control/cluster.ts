@@ -4,9 +4,10 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
-import type { ClusterSpec } from "../../proto/gen/specs.ts";
+import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
+import { revoked } from "../../proto/model/stored-join-token.ts";
 import { unlessDefault } from "../../proto/model/task/log-driver.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -28,7 +29,7 @@ export function getCluster({ store }: ClusterDeps, context: CallContext): Cluste
   return redactFor(context, "cluster", theCluster(store.view()));
 }
 
-/** Throws OutOfSequence for a stale version. Rotating a token invalidates the old one for future joins. */
+/** Throws OutOfSequence for a stale version. A rotation invalidates all of the role's tokens for future joins. */
 export async function updateCluster(
   { store, rotateTokens }: ClusterDeps,
   request: UpdateClusterRequest,
@@ -47,6 +48,9 @@ export async function updateCluster(
         ...(rotateManagerToken ? (["manager"] as const) : []),
       ]),
     });
+    for (const token of tx.joinTokens.all())
+      if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
+        tx.joinTokens.update(revoked(token, "a rotation"));
   });
   return redactFor(context, "cluster", theCluster(store.view()));
 }
@@ -69,7 +73,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
   };
 }
 
-function theCluster(view: ReadTx): NormalizedCluster {
+export function theCluster(view: ReadTx): NormalizedCluster {
   const [cluster] = view.clusters.all();
   if (cluster === undefined) throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet");
   return cluster;

@@ -11,6 +11,7 @@ import { getFile, listFiles } from "./secrets/read.ts";
 import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
 import { logs } from "./streams/logs.ts";
 import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
+import { createJoinToken, listJoinTokens, revokeJoinToken } from "./nodes/join-tokens.ts";
 import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes/nodes.ts";
 import {
   type ServiceDeps,
@@ -78,6 +79,10 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getNode: asHandler(({ ref }) => getNode(deps, ref)),
     updateNode: (request) => updateNode(deps, request),
     removeNode: (request) => removeNode(deps, request),
+
+    createJoinToken: (request, context) => createJoinToken(deps, request, context),
+    listJoinTokens: asHandler((_request, context) => listJoinTokens(deps, context)),
+    revokeJoinToken: ({ ref }) => revokeJoinToken(deps, ref),
 
     listClusterVolumes: (request, { signal }) => listClusterVolumes(deps, request, signal),
     useVolume: (request) => store.update((tx) => useVolume(tx, request)),

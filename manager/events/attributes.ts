@@ -47,6 +47,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     details: { reason: status.message },
   }),
+  joinToken: ({ revokedBy, role, uses }) => ({
+    type: "token",
+    about: { name: enumValueName(NodeRole, role) },
+    facts: { uses, revoked: String(revokedBy !== "") },
+  }),
   network: ({ spec }) => ({ type: "network", about: { name: spec.name, stack: spec.labels[STACK_LABEL] } }),
   secret: (file) => fileOutline("secret", file),
   config: (file) => fileOutline("config", file),

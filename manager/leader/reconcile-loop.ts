@@ -22,6 +22,7 @@ import { GlobalPass } from "../orchestrator/global.ts";
 import { HandoverPass } from "../orchestrator/handover.ts";
 import { hidingKeptTasks } from "../orchestrator/restore/hide-kept.ts";
 import { JobPass } from "../orchestrator/jobs/jobs.ts";
+import { PruneJoinTokensPass } from "../orchestrator/prune-join-tokens.ts";
 import { PrunePass } from "../orchestrator/prune-nodes.ts";
 import { ReapPass } from "../orchestrator/reap.ts";
 import { RebalancePass } from "../orchestrator/rebalance.ts";
@@ -63,6 +64,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new AllocatePass(newTaskId),
     new SchedulePass(),
     new PrunePass(),
+    new PruneJoinTokensPass(),
     new ReapPass(),
     new FileSweepPass(),
     new AlertPass(newTaskId),

@@ -14,6 +14,7 @@ import { hasRegistered } from "../../proto/model/registered.ts";
 import { APPLY_COMMAND, restoreHoldOf } from "../../proto/model/restore.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
+import { abandonUse } from "../ca/admission.ts";
 import { demotionProblem } from "../control/nodes/members.ts";
 import type { GroupLog } from "./group-log.ts";
 import { managerMembers } from "./member-info.ts";
@@ -129,7 +130,10 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
   if (hasRegistered(nodeOf(store, nodeId))) return {};
   await store.update((tx) => {
     const node = tx.nodes.get(nodeId);
-    if (node !== undefined && !hasRegistered(node)) tx.nodes.remove(nodeId);
+    if (node !== undefined && !hasRegistered(node)) {
+      tx.nodes.remove(nodeId);
+      abandonUse(tx, nodeId);
+    }
   });
   return {};
 }

@@ -35,6 +35,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getRestore",
   "listNodes",
   "getNode",
+  "listJoinTokens",
   "listClusterVolumes",
   "listNetworks",
   "getNetwork",

@@ -13,6 +13,8 @@ import {
   StoredFile,
   Task,
 } from "../../proto/gen/objects.ts";
+import { JoinToken } from "../../proto/gen/join-tokens.ts";
+import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { User } from "../../proto/gen/users.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
@@ -57,6 +59,7 @@ import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 interface Types {
   readonly cluster: { readonly object: NormalizedCluster; readonly lookups: unknown };
   readonly node: { readonly object: NormalizedNode; readonly lookups: unknown };
+  readonly joinToken: { readonly object: NormalizedJoinToken; readonly lookups: { readonly byHash: string } };
   readonly network: {
     readonly object: NormalizedNetwork;
     readonly lookups: {
@@ -156,6 +159,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     },
   },
   node: { message: Node, normalize: normalizeNode, lookups: {}, secrets: {} },
+  joinToken: {
+    message: JoinToken,
+    normalize: withMeta,
+    lookups: { byHash: by(({ hash }) => hash) },
+    secrets: { hash: "never shown" },
+  },
   network: {
     message: Network,
     normalize: normalizeNetwork,

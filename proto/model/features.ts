@@ -88,6 +88,14 @@ const WEBHOOKS: Feature = {
   otherwise: "refuse",
 };
 
+/** Older nodes can join with one, because its text has the same format. */
+export const JOIN_TOKENS: Feature = {
+  level: 3,
+  what: "a temporary join token",
+  fields: ["JoinToken"],
+  otherwise: "refuse",
+};
+
 const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
@@ -298,6 +306,7 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,
+  JOIN_TOKENS,
   USERS,
   ATTACHMENTS,
   RESTORE_HOLD,

@@ -12,7 +12,9 @@ import { checkDefaultLogFlags } from "./default-log.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addUnsupportedCommands } from "./unsupported.ts";
-import { joinTokenText, showJoinToken } from "./join-token.ts";
+import { addJoinToken, joinTokenText } from "./join-token.ts";
+import { addTokenCommands } from "./stored-tokens.ts";
+import { type TokenOptions, tokenOf } from "./token-file.ts";
 import { type PoolOptions, addPoolFlags, addPoolUpdateFlags, hasPoolFlags, poolFlagsOf, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
@@ -45,8 +47,7 @@ interface InitOptions extends PoolOptions, SwarmUpdateOptions {
   readonly forceNewCluster?: boolean;
 }
 
-interface JoinOptions {
-  readonly token: string;
+interface JoinOptions extends TokenOptions {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
@@ -122,10 +123,12 @@ export function addSwarm(command: Command, context: Context): void {
       .description("Join a cluster as a worker or manager, depending on the token")
       .argument("<host:port>", "Address of a manager"),
   )
-    .requiredOption("--token <string>", "Token for entry into the cluster")
-    .action(async (remote: string, options: JoinOptions) => {
+    .option("--token <string>", "Token for entry into the cluster")
+    .option("--token-file <file>", 'Read the token from a file ("-" for STDIN)')
+    .action(async (remote: string, options: JoinOptions, join: Command) => {
+      const token = await tokenOf(context, options, join);
       const local = await context.local();
-      const { token, listenAddr, advertiseAddr, dataPathAddr } = options;
+      const { listenAddr, advertiseAddr, dataPathAddr } = options;
       const joined = await local.swarmJoin(
         {
           remoteAddrs: [remote],
@@ -141,15 +144,8 @@ export function addSwarm(command: Command, context: Context): void {
       if (joined.kernelWarning !== undefined) warn(context, `WARNING: ${joined.kernelWarning}`);
     });
 
-  command
-    .command("join-token")
-    .description("Manage join tokens")
-    .argument("<(worker|manager)>")
-    .option("-q, --quiet", "Only display token")
-    .option("--rotate", "Rotate join token")
-    .action((role: string, options: { quiet?: boolean; rotate?: boolean }) =>
-      showJoinToken(context, { role, ...options }),
-    );
+  addJoinToken(command, context);
+  addTokenCommands(command, context);
 
   const update = addSettings(command.command("update").description("Update the swarm"));
   addRedisFlags(addPoolUpdateFlags(update))

@@ -1,5 +1,6 @@
 // Tests the certificate authority: certificate contents, rejected signing requests, and join token types.
 
+import "reflect-metadata";
 import assert from "node:assert/strict";
 import { X509Certificate, generateKeyPairSync, webcrypto } from "node:crypto";
 import { test } from "node:test";
