@@ -125,7 +125,7 @@ export class Manager implements GroupManager {
     const { postWebhook: post } = options;
     this.alerts = post && new Alerts({ ...options, store, post, logger: options.logger.child("alerts") });
     this.#leadership = leadership;
-    this.users = new UserDirectory({ store, clock: options.clock, catchUp: (signal) => this.#catchUp(signal) });
+    this.users = new UserDirectory({ ...options, store, catchUp: (signal) => this.#catchUp(signal) });
     const onRoles = (listener: () => void): (() => void) =>
       store.subscribe(({ events }) => {
         const changes = (event: StoreEvent): boolean =>

@@ -36,6 +36,22 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Add a label for placement constraints", "tsswarm node update --label-add zone=a w1"],
     ["Return a drained node to service", "tsswarm node update --availability active w1"],
   ],
+  "user create": [
+    ["Let CI deploy one stack", "tsswarm user create --role deployer --stack shop --allow port=443 ci > ci.context"],
+    [
+      "Add a viewer who connects to a public address",
+      "tsswarm user create --role viewer --endpoint swarm.example.com alice > alice.context",
+    ],
+  ],
+  "user inspect": [["Show your own role and grants", "tsswarm user inspect self"]],
+  "user update": [
+    ["Grant access to a shared network", "tsswarm user update --allow-add network=proxy ci"],
+    ["Confirm a user after a restore", "tsswarm user update --resume ci"],
+  ],
+  "user rotate": [
+    ["Replace a credential at once", "tsswarm user rotate ci > ci.context"],
+    ["Keep the old one valid for a day", "tsswarm user rotate --grace 1d ci > ci.context"],
+  ],
   "service create": [
     [
       "Run three replicas and publish port 80 as 8080",

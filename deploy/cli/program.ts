@@ -46,6 +46,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./stack/stack.ts")).addStack, ["ls", "ps", "services"]),
   },
   {
+    name: "user",
+    group: MANAGEMENT,
+    description: "Manage users and their credentials",
+    load: async () => (await import("./user/user.ts")).addUser,
+  },
+  {
     name: "capsule",
     group: MANAGEMENT,
     description: "Inspect the records of exited tasks",

@@ -11,8 +11,8 @@ import type { Random } from "../../proto/base/random.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { type NodeRoleName, ROLE_UNITS, certificateDigest } from "../../proto/rpc/tls.ts";
 
-const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
-const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
+export const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
+export const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
 const ROOT_LIFE_MS = 20 * 365 * 86_400_000;
 const SERIAL_BYTES = 16;
 /** In PEM characters. A request with a P-256 key has about 450. */
@@ -43,13 +43,13 @@ export interface CaSources {
   readonly random: Random;
 }
 
-export async function createRoot({ clock, random }: CaSources): Promise<Root> {
+export async function createRoot({ clock, random }: CaSources, name = "swarm-ca"): Promise<Root> {
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
   const now = clock.now();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: serial(random),
-      name: "CN=swarm-ca",
+      name: `CN=${name}`,
       notBefore: new Date(now - DEFAULTS.certBackdateMs),
       notAfter: new Date(now + ROOT_LIFE_MS),
       signingAlgorithm: SIGNATURE,
@@ -169,7 +169,7 @@ function badRequest(detail: string): SwarmError {
 }
 
 /** Returns a positive, full-length serial number in hex. */
-function serial(random: Random): string {
+export function serial(random: Random): string {
   const bytes = Buffer.from(random.bytes(SERIAL_BYTES));
   bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);
   return bytes.toString("hex");

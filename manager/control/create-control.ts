@@ -35,6 +35,8 @@ import { stats } from "./stats/stats.ts";
 import { steerUpdate } from "./services/steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./services/update-service.ts";
+import { type CredentialDeps, createUser, rotateUser } from "./users/credentials.ts";
+import { currentUser, listUsers, removeUser, resolveUser, updateUser } from "./users/users.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { useVolume } from "./volumes/use.ts";
@@ -43,7 +45,16 @@ import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook 
 import { type WhyDeps, why } from "./why/why.ts";
 
 export interface ControlDeps
-  extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {
+  extends
+    ClusterDeps,
+    NodeDeps,
+    ServiceDeps,
+    WhyDeps,
+    PlanDeps,
+    PlanDrainDeps,
+    WebhookDeps,
+    SendImageDeps,
+    CredentialDeps {
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly streams: TaskStreams;
@@ -69,6 +80,14 @@ export function createControl(deps: ControlDeps): ClusterControl {
     updateCluster: (request, context) => updateCluster(deps, request, context),
     getRestore: asHandler(() => restoreStatus(store.view())),
     applyRestore: () => applyRestore(store),
+
+    createUser: (request) => createUser(deps, request),
+    listUsers: paged(() => listUsers(store.view())),
+    getUser: asHandler(({ ref }) => resolveUser(store.view(), ref)),
+    getCurrentUser: asHandler((_request, context) => currentUser(context)),
+    updateUser: (request) => updateUser(store, request),
+    rotateUser: (request, context) => rotateUser(deps, request, context),
+    removeUser: ({ ref }) => removeUser(store, ref),
 
     setWebhook: (request, context) => setWebhook(deps, request, context),
     listWebhooks: asHandler((_request, context) => listWebhooks(store.view(), context)),

@@ -15,6 +15,7 @@ import { imageWithDigest } from "../../proto/model/image/service-image.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
+import { ROLE_NAMES } from "../../proto/model/users/user.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 
 /** Undefined and empty values are omitted. */
@@ -135,7 +136,17 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     facts: { state: enumValueName(DeploymentStep_State, state) },
   }),
-  user: ({ spec }) => ({ type: "user", about: { name: spec.name } }),
+  userCa: () => ({ type: "user_ca", about: {} }),
+  user: ({ credentials: [newest], spec, suspended }) => ({
+    type: "user",
+    about: { name: spec.name },
+    facts: {
+      role: ROLE_NAMES[spec.role],
+      suspended: String(suspended),
+      credential: newest?.keyHash.slice(0, 12),
+    },
+    details: { role: ROLE_NAMES[spec.role] },
+  }),
   redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
   webhook: ({ delivered, dropped, error, origin }) => ({
     type: "webhook",

@@ -14,6 +14,7 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { rotateTokens } from "../ca/tokens.ts";
+import { UserAuthority } from "../ca/user-authority.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../control/create-control.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
@@ -114,6 +115,7 @@ export class LeaderServices {
       imageGates: this.imageSources,
       imageRights: this.imageSources,
       whyImageIsLost,
+      userAuthority: new UserAuthority({ clock, random }),
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     };
     this.control = linearizableControl(withAuthors(authorizeControl(createControl(deps), deps)), { log, store });

@@ -16,7 +16,7 @@ import {
 import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
-import { User } from "../../proto/gen/users.ts";
+import { User, UserCa } from "../../proto/gen/users.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
   type NormalizedAttachment,
@@ -51,7 +51,7 @@ import type {
   NormalizedWebhook,
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
-import { type NormalizedUser, normalizeUser } from "../../proto/model/users/user.ts";
+import { type NormalizedUser, type NormalizedUserCa, normalizeUser } from "../../proto/model/users/user.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
@@ -104,6 +104,7 @@ interface Types {
     readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string };
   };
+  readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
   readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
@@ -237,6 +238,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {},
     secrets: { url: "never shown" },
   },
+  userCa: { message: UserCa, normalize: withMeta, lookups: {}, secrets: { keyPem: "never shown" } },
   user: { message: User, normalize: normalizeUser, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
   webhook: {
     message: Webhook,

@@ -1,8 +1,13 @@
-// Finds users by their credentials in this manager's copy of the state.
+// Finds users by their credentials in this manager's copy of the state, and provides the certificate that the
+// manager presents to them.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { NormalizedUser } from "../../proto/model/users/user.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { endpointHosts } from "../../proto/model/users/endpoints.ts";
+import { type NormalizedUser, USER_SERVER_NAME } from "../../proto/model/users/user.ts";
+import type { TlsIdentity } from "../../proto/rpc/tls.ts";
+import { UserAuthority } from "../ca/user-authority.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -30,12 +35,14 @@ function unauthenticated(message: string): SwarmError {
 export interface UserDirectoryOptions {
   readonly store: Pick<Store, "subscribe" | "view">;
   readonly clock: Clock;
+  readonly random: Random;
   /** Resolves when the store holds every committed change. */
   readonly catchUp: (signal: AbortSignal) => Promise<void>;
 }
 
 export class UserDirectory {
   readonly #options: UserDirectoryOptions;
+  #identity: { readonly key: string; readonly issued: Promise<TlsIdentity> } | undefined;
 
   constructor(options: UserDirectoryOptions) {
     this.#options = options;
@@ -55,6 +62,23 @@ export class UserDirectory {
 
   exist(): boolean {
     return this.#options.store.view().users.count() > 0;
+  }
+
+  /**
+   * The certificate for users' connections, valid for USER_SERVER_NAME, `hosts` (without ports) and all users'
+   * endpoints. Undefined while there are no users. Returns the same object until the names or the CA change, which
+   * `subscribe` announces. It lasts as long as the CA, so it needs no renewal.
+   */
+  async serverIdentity(hosts: readonly string[]): Promise<TlsIdentity | undefined> {
+    const view = this.#options.store.view();
+    const [ca] = view.userCas.all();
+    if (ca === undefined) return undefined;
+    const endpoints = endpointHosts(view.users.all().map(({ spec }) => spec));
+    const names = [...new Set([USER_SERVER_NAME, ...hosts, ...endpoints])].sort();
+    const key = JSON.stringify([ca.id, names]);
+    if (this.#identity?.key !== key)
+      this.#identity = { key, issued: new UserAuthority(this.#options).issueServer(ca, names) };
+    return await this.#identity.issued;
   }
 
   /** Calls the listener when users may have changed. Returns a function that unsubscribes. */

@@ -79,7 +79,7 @@ const ATTACHMENTS: Feature = {
   otherwise: "refuse",
 };
 
-const USERS: Feature = { level: 3, what: "a user", fields: ["User"], otherwise: "refuse" };
+export const USERS: Feature = { level: 3, what: "a user", fields: ["User", "UserCa"], otherwise: "refuse" };
 
 const WEBHOOKS: Feature = {
   level: 2,

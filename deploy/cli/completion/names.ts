@@ -51,6 +51,10 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
     const listing = (await context.networks()).list([], { clusterView: false });
     return (await abortable(listing, signal)).map(({ Name }) => Name);
   },
+  user: async (context, signal) => {
+    const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
+    return users.map(({ spec }) => spec?.name);
+  },
   secret: fileNames(FileKind.SECRET),
   config: fileNames(FileKind.CONFIG),
   volume: async (context, signal) => {

@@ -6,6 +6,7 @@ import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../../proto/model/service/spec-diff.ts";
+import { ROLE_NAMES } from "../../../proto/model/users/user.ts";
 import { isHidden } from "../../control/redact.ts";
 import { enumValueName } from "../../events/attributes.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
@@ -47,6 +48,17 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => DiffSubject | undef
     fields: { address, retentionMs, ...setAt(meta) },
   }),
   webhook: ({ events, origin }) => ({ type: "webhook", name: origin, fields: { events } }),
+  user: ({ credentials: [newest], spec, suspended }) => ({
+    type: "user",
+    name: spec.name,
+    fields: {
+      ...spec,
+      role: ROLE_NAMES[spec.role],
+      suspended,
+      credential: newest?.keyHash.slice(0, 12),
+      expiresAt: newest && new Date(newest.expiresAtMs).toISOString(),
+    },
+  }),
   service: ({ pendingDelete, spec }) =>
     pendingDelete ? undefined : { type: "service", name: spec.name, fields: spec },
 };

@@ -1,7 +1,7 @@
 // The stored form of a user, and the name by which clients verify a manager.
 
 import { Meta } from "../../gen/objects.ts";
-import { type User, UserLimits, UserRole, UserSpec } from "../../gen/users.ts";
+import { type User, type UserCa, UserLimits, UserRole, UserSpec } from "../../gen/users.ts";
 
 /** Every manager's certificate for users has this name, so that clients can verify it at any address. */
 export const USER_SERVER_NAME = "tsswarm-manager";
@@ -10,6 +10,13 @@ export type NormalizedUser = User & {
   readonly meta: Meta;
   readonly spec: UserSpec & { readonly limits: UserLimits };
 };
+
+export type NormalizedUserCa = UserCa & { readonly meta: Meta };
+
+/** Stands for the caller in `user inspect`. No user has this name. */
+export const SELF = "self";
+
+export const DEFAULT_LIFETIME_DAYS = 90;
 
 export const ROLE_NAMES: Readonly<Record<UserRole, string>> = {
   [UserRole.VIEWER]: "viewer",

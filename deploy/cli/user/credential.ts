@@ -1,0 +1,65 @@
+// Obtains a credential and prints it as a context file. The private key is generated here and is never sent.
+
+import { generateKeyPairSync } from "node:crypto";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
+import type { IssuedCredential } from "../../../proto/gen/users.ts";
+import { type Context, warn } from "../context.ts";
+import type { ContextFile } from "../contexts/file.ts";
+import { timeText } from "./format.ts";
+
+/** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
+export function parsePeriod(text: string): number {
+  const ms = Math.round((durationNs(text, "compose") ?? 0) / NS_PER_MS);
+  if (ms <= 0) throw new SwarmError("InvalidArgument", "expected a positive duration, such as 90d, 12h or 30m");
+  return ms;
+}
+
+/** Writes only the context file to stdout. `request` sends the public key to the managers. */
+export async function printCredential(
+  context: Context,
+  ref: string,
+  request: (publicKey: Uint8Array) => Promise<IssuedCredential>,
+): Promise<void> {
+  const recovery = `\`tsswarm user rotate ${ref}\` prints a new context file`;
+  const { privateKey: key, publicKey } = generateKeyPairSync("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "der" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const { caPem, certPem, endpoints, user } = await request(publicKey).catch((error: unknown) => {
+    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled"))
+      warn(context, `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${recovery}.`);
+    throw error;
+  });
+  const file: ContextFile = {
+    version: 1,
+    endpoints: endpoints.map((endpoint) => `tcp://${endpoint}`),
+    tls: { ca: caPem, cert: certPem, key },
+  };
+  const failure = await writeOutput(context, `${JSON.stringify(file, null, 2)}\n`);
+  if (failure !== undefined)
+    throw new SwarmError(
+      "Unavailable",
+      `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${recovery}`,
+    );
+  const [newest, ...earlier] = user?.credentials ?? [];
+  warn(context, `The credential of user ${ref} expires at ${timeText(newest?.expiresAtMs ?? 0)}.`);
+  warn(
+    context,
+    "The context file holds its only private key. Keep it secret, and add it with `tsswarm context import`.",
+  );
+  if (earlier.length > 0)
+    warn(context, `Earlier credentials work until ${timeText(Math.max(...earlier.map((each) => each.expiresAtMs)))}.`);
+  if (user?.suspended === true)
+    warn(context, `WARNING: user ${ref} is suspended until you run \`tsswarm user update --resume ${ref}\`.`);
+}
+
+/** Returns the error if the text cannot be written. */
+function writeOutput({ stdout }: Context, text: string): Promise<Error | undefined> {
+  // The CLI normally treats a closed pipe as success, but this output cannot be produced again.
+  stdout.removeAllListeners("error");
+  return new Promise((resolve) => {
+    stdout.on("error", resolve).write(text, (error) => resolve(error ?? undefined));
+  });
+}

@@ -1,0 +1,69 @@
+// How `user ls` and `user inspect` display a user.
+
+import { humanDuration } from "../../../proto/base/units.ts";
+import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
+import type { Json } from "../../docker/json/value.ts";
+import type { Columns, Row } from "../format/list.ts";
+
+export const COLUMNS: Columns = [
+  ["NAME", "Name"],
+  ["ROLE", "Role"],
+  ["STACKS", "Stacks"],
+  ["STATUS", "Status"],
+  ["EXPIRES", "Expires"],
+];
+
+export function userRow(user: NormalizedUser, nowMs: number): Row {
+  const { credentials, id, spec } = user;
+  const expiresAtMs = credentials[0]?.expiresAtMs ?? 0;
+  const leftMs = expiresAtMs - nowMs;
+  const span = humanDuration(Math.abs(leftMs));
+  return {
+    ID: id,
+    Name: spec.name,
+    Role: ROLE_NAMES[spec.role],
+    Stacks: spec.stacks.join(","),
+    Status: statusOf(user, nowMs),
+    Expires: leftMs > 0 ? `in ${span.toLowerCase()}` : `${span} ago`,
+    ExpiresAt: timeText(expiresAtMs),
+  };
+}
+
+export function userJson(user: NormalizedUser, nowMs: number): Json {
+  const { credentials, id, meta, spec } = user;
+  const { excludeManagers, memoryBytes, nanoCpus, replicas } = spec.limits;
+  return {
+    ID: id,
+    Version: { Index: meta.version },
+    CreatedAt: timeText(meta.createdAtMs),
+    UpdatedAt: timeText(meta.updatedAtMs),
+    Spec: {
+      Name: spec.name,
+      Role: ROLE_NAMES[spec.role],
+      Stacks: spec.stacks,
+      Allow: spec.allow,
+      Limits: {
+        Replicas: replicas ?? null,
+        NanoCPUs: nanoCpus ?? null,
+        MemoryBytes: memoryBytes ?? null,
+        ExcludeManagers: excludeManagers,
+      },
+      Endpoints: spec.endpoints,
+    },
+    Status: statusOf(user, nowMs),
+    Credentials: credentials.map(({ expiresAtMs, keyHash }) => ({
+      KeyHash: keyHash,
+      ExpiresAt: timeText(expiresAtMs),
+    })),
+  };
+}
+
+/** RFC 3339, to the second. */
+export function timeText(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+function statusOf({ credentials, suspended, unconfirmed }: NormalizedUser, nowMs: number): string {
+  if (suspended) return unconfirmed ? "unconfirmed" : "suspended";
+  return credentials.some(({ expiresAtMs }) => expiresAtMs > nowMs) ? "active" : "expired";
+}

@@ -1,0 +1,128 @@
+// `tsswarm user`: manages the users who connect from other hosts, and their credentials.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { User } from "../../../proto/gen/users.ts";
+import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { type Context, print, warn } from "../context.ts";
+import { type ListOptions, formatList } from "../format/list.ts";
+import { inspectObjects } from "../inspect.ts";
+import { FORMAT_HELP } from "../options.ts";
+import { forEachRef } from "../refs.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
+import { parsePeriod, printCredential } from "./credential.ts";
+import { type SpecOptions, addSpecFlags, changedSpec } from "./flags.ts";
+import { COLUMNS, userJson, userRow } from "./format.ts";
+
+interface UpdateOptions extends SpecOptions {
+  readonly suspend?: true;
+  readonly resume?: true;
+}
+
+export function addUser(command: Command, context: Context): void {
+  addCredentialCommands(command, context);
+  addReads(command, context);
+  addChanges(command, context);
+}
+
+function addCredentialCommands(command: Command, context: Context): void {
+  const { signal } = context;
+  addSpecFlags(command.command("create"), "create")
+    .description("Create a user and print its context file")
+    .argument("<name>")
+    .option("--expires <duration>", `Lifetime of the credential (default ${DEFAULT_LIFETIME_DAYS}d)`, parsePeriod)
+    .action(async (name: string, options: SpecOptions & { readonly expires?: number }) => {
+      const spec = changedSpec(normalizeUser(User.create({ spec: { name } })).spec, options);
+      const control = await context.control();
+      await printCredential(context, name, (publicKey) =>
+        control.createUser({ spec, credential: { publicKey, lifetimeMs: options.expires ?? 0 } }, { signal }),
+      );
+    });
+
+  command
+    .command("rotate")
+    .description("Replace a user's credential and print the new context file")
+    .argument("<user>")
+    .option("--expires <duration>", "Lifetime of the credential (default: that of the previous one)", parsePeriod)
+    .option("--grace <duration>", "Keep earlier credentials valid for this long (default: revoke them)", parsePeriod)
+    .action(async (ref: string, { expires = 0, grace = 0 }: { readonly expires?: number; readonly grace?: number }) => {
+      const control = await context.control();
+      await printCredential(context, ref, (publicKey) =>
+        control.rotateUser({ ref, credential: { publicKey, lifetimeMs: expires }, graceMs: grace }, { signal }),
+      );
+    });
+}
+
+function addReads(command: Command, context: Context): void {
+  const { signal } = context;
+  command
+    .command("ls")
+    .alias("list")
+    .description("List users")
+    .option("--format <string>", FORMAT_HELP)
+    .option("-q, --quiet", "Only display names")
+    .action(async (options: ListOptions) => {
+      const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
+      const rows = users.map((user) => userRow(normalizeUser(user), context.now()));
+      context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+    });
+
+  command
+    .command("inspect")
+    .description(`Display detailed information on one or more users ("${SELF}" is the caller)`)
+    .argument("<user...>")
+    .option("-f, --format <string>", FORMAT_HELP)
+    .action(async (refs: readonly string[], { format }: { readonly format?: string }) => {
+      const control = await context.control();
+      await inspectObjects(context, {
+        refs,
+        format,
+        get: (ref) => (ref === SELF ? control.getCurrentUser({}, { signal }) : control.getUser({ ref }, { signal })),
+        json: (user) => userJson(normalizeUser(user), context.now()),
+        pretty: undefined,
+      });
+    });
+}
+
+function addChanges(command: Command, context: Context): void {
+  addSpecFlags(command.command("update"), "update")
+    .description("Update one or more users")
+    .argument("<user...>")
+    .option("--suspend", "Reject the user's credentials until --resume")
+    .option("--resume", "Accept the user's credentials again, after --suspend or a recovery")
+    .action((refs: readonly string[], options: UpdateOptions) => update(context, refs, options));
+
+  command
+    .command("rm")
+    .alias("remove")
+    .description("Remove one or more users and revoke their credentials")
+    .argument("<user...>")
+    .action(async (refs: readonly string[]) => {
+      const control = await context.control();
+      await forEachRef(context, refs, async (ref) => {
+        await control.removeUser({ ref }, { signal: context.signal });
+        print(context, ref);
+      });
+    });
+}
+
+async function update(context: Context, refs: readonly string[], options: UpdateOptions): Promise<void> {
+  const { signal } = context;
+  if (Object.keys(options).length === 0)
+    throw new SwarmError("InvalidArgument", "nothing to update: see `tsswarm user update --help`");
+  if (options.suspend && options.resume)
+    throw new SwarmError("InvalidArgument", "conflicting options: specify either --suspend or --resume");
+  const suspended = options.resume ? false : options.suspend;
+  const control = await context.control();
+  await forEachRef(context, refs, async (ref) => {
+    await retryOnConflict(async () => {
+      const { id, meta, spec } = normalizeUser(await control.getUser({ ref }, { signal }));
+      const request = { ref: id, version: meta.version, spec: changedSpec(spec, options), suspended };
+      await control.updateUser(request, { signal });
+    });
+    print(context, ref);
+    if ((options.endpointAdd ?? options.endpointRm) !== undefined)
+      warn(context, `Existing context files keep their endpoints. \`tsswarm user rotate ${ref}\` prints a new one.`);
+  });
+}

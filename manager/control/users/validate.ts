@@ -1,0 +1,71 @@
+// Validates a user's specification and returns the form in which it is stored. Pure.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { UINT32_MAX } from "../../../proto/base/integer.ts";
+import { UserLimits, UserRole, UserSpec } from "../../../proto/gen/users.ts";
+import { isId } from "../../../proto/model/ids.ts";
+import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
+import { normalizeGrant } from "../../../proto/model/users/grants.ts";
+import { type NormalizedUser, ROLE_NAMES, SELF, USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
+import { NAME_MAX, checkName } from "../validate/names.ts";
+
+const STACKS_MAX = 100;
+const GRANTS_MAX = 200;
+const ENDPOINTS_MAX = 16;
+/** Over all users, because every manager's certificate names them all. */
+const ENDPOINT_HOSTS_MAX = 64;
+
+/** Lower case and without spaces, so that no name resembles another or an author such as "alice on m1". */
+const NAME = /^[a-z0-9](?:[a-z0-9_.@-]*[a-z0-9])?$/;
+/** Besides these two, the first words of authors who are not users (author.ts). */
+const RESERVED: readonly string[] = [SELF, USER_SERVER_NAME, "root", "node", "somebody"];
+
+/** Throws InvalidArgument. */
+export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec"] {
+  const { allow, endpoints, limits = UserLimits.create(), name, role, stacks } = given ?? UserSpec.create();
+  checkUserName(name);
+  checkEnum({ path: "role", value: role }, UserRole);
+  checkList({ path: "stacks", value: stacks }, STACKS_MAX, checkName);
+  checkList({ path: "allow", value: allow }, GRANTS_MAX, ({ value }) => normalizeGrant(value));
+  checkList({ path: "endpoints", value: endpoints }, ENDPOINTS_MAX, ({ value }) => normalizeEndpoint(value));
+  const caps = (["replicas", "nanoCpus", "memoryBytes"] as const).flatMap((key) => {
+    const value = limits[key];
+    const max = key === "replicas" ? UINT32_MAX : Number.MAX_SAFE_INTEGER;
+    if (value !== undefined) checkNumber({ path: `limits.${key}`, value }, { min: 1, max });
+    return value ?? [];
+  });
+  if (role === UserRole.DEPLOYER && stacks.length === 0)
+    throw fieldError("stacks", `deployer ${name} needs at least one stack: specify one, or choose another role`);
+  if (role !== UserRole.DEPLOYER && (stacks.length + allow.length + caps.length > 0 || limits.excludeManagers))
+    throw fieldError("role", `stacks, grants and limits apply only to deployers, but the role is ${ROLE_NAMES[role]}`);
+  return {
+    name,
+    role,
+    stacks: [...new Set(stacks)],
+    allow: [...new Set(allow.map(normalizeGrant))],
+    limits,
+    endpoints: [...new Set(endpoints.map(normalizeEndpoint))],
+  };
+}
+
+/** Call after writing a user. Throws ResourceExhausted, which undoes the write. */
+export function checkEndpointTotal({ users }: ReadTx): void {
+  if (endpointHosts(users.all().map(({ spec }) => spec)).size <= ENDPOINT_HOSTS_MAX) return;
+  throw new SwarmError(
+    "ResourceExhausted",
+    `the endpoints of all users may name at most ${ENDPOINT_HOSTS_MAX} hosts: reuse a host, or remove an endpoint first`,
+  );
+}
+
+function checkUserName(name: string): void {
+  const field = { path: "name", value: name };
+  if (name.length > NAME_MAX || !NAME.test(name))
+    throw invalidField(
+      field,
+      `a user name has up to ${NAME_MAX} lower-case letters, digits, '-', '_', '.' and '@', and begins and ends with a letter or digit`,
+    );
+  if (RESERVED.includes(name)) throw invalidField(field, "this name is reserved; choose another");
+  if (isId(name)) throw invalidField(field, "it has the form of an ID; choose another");
+}
