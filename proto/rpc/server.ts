@@ -3,6 +3,7 @@
 
 import type { EventEmitter } from "node:events";
 import { existsSync } from "node:fs";
+import type { Socket } from "node:net";
 import {
   type Server as GrpcServer,
   Server,
@@ -31,6 +32,13 @@ import { toWire } from "./status.ts";
 /** The kinds of callers allowed for each method of a service. */
 export type Access<S> = { readonly [K in keyof S]: readonly CallerKind[] };
 
+/** Allows the same kinds of callers for every method. */
+export function sameAccess<S extends object>(service: S, kinds: readonly CallerKind[]): Access<S> {
+  return Object.fromEntries(Object.keys(service).map((name) => [name, kinds])) as unknown as Access<S>;
+}
+
+type Around = <T>(context: CallContext, handle: () => Promise<T>) => Promise<T>;
+
 type AnyCall =
   | ServerUnaryCall<unknown, unknown>
   | ServerWritableStream<unknown, unknown>
@@ -40,6 +48,14 @@ export interface RpcServerOptions {
   readonly logger: Logger;
   /** Throws SwarmError if the caller presents a bad certificate. */
   readonly callerOf: (call: { readonly call: unknown; getPeer(): string }) => Caller;
+  /** Keeps a local caller's name as `callerOf` gives it. */
+  readonly ignoresUserHeader?: boolean;
+  /** Defaults to true, except for `localCaller`. */
+  readonly sendsPings?: boolean;
+  /** Delays or rejects a call before its request is read. The signal aborts when the call has ended. */
+  readonly admit?: ((signal: AbortSignal) => Promise<void>) | undefined;
+  /** Wraps the handling of each call, up to its last response. */
+  readonly around?: Around;
 }
 
 /** Every call on the Unix socket is from root. */
@@ -69,7 +85,7 @@ export class RpcServer {
       "grpc.enable_channelz": 0,
       // No keepalive on the Unix socket: a CLI with a blocked terminal cannot answer pings, and the kernel reports its
       // exit.
-      ...(options.callerOf !== localCaller && KEEPALIVE),
+      ...((options.sendsPings ?? options.callerOf !== localCaller) && KEEPALIVE),
       interceptors: [(method, call) => this.#atHeaders(method.path, call)],
     });
   }
@@ -101,6 +117,14 @@ export class RpcServer {
   listenTls(addr: string, credentials: ServerCredentials): Promise<number> {
     const [, host = "", port = ""] = /^(?:\[(?=.*\]))?(.*?)\]?:(\d+)$/.exec(addr) ?? [];
     return this.#bind({ host, port: Number(port) }, { name: addr, credentials });
+  }
+
+  /** Serves a connection that is already authenticated, without TLS of its own, until it closes. */
+  async serveConnection(socket: Socket): Promise<void> {
+    if (socket.destroyed) return;
+    const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    await new Promise((resolve) => injector.injectConnection(socket.once("close", resolve)));
+    injector.destroy();
   }
 
   /** Aborts every call's signal, then destroys the connections that remain after `graceMs`. */
@@ -136,6 +160,8 @@ export class RpcServer {
 
   /** Rejects unauthorized callers before any of the request is read. */
   #atHeaders(path: string, call: ConstructorParameters<typeof ServerInterceptingCall>[0]): ServerInterceptingCall {
+    const { admit } = this.#options;
+    const ended = admit && new AbortController();
     return new ServerInterceptingCall(call, {
       start: (next) =>
         next({
@@ -146,8 +172,15 @@ export class RpcServer {
               call.sendStatus(toWire(error));
               return;
             }
-            go(metadata);
+            if (admit === undefined || ended === undefined) go(metadata);
+            else
+              void admit(ended.signal).then(
+                () => ended.signal.aborted || go(metadata),
+                (error: unknown) => call.sendStatus(toWire(error)),
+              );
           },
+          // grpc-js reports every call as cancelled once it has ended.
+          onCancel: () => ended?.abort(clientDisconnected()),
         }),
     });
   }
@@ -156,7 +189,8 @@ export class RpcServer {
   #admit(path: string, call: Parameters<RpcServerOptions["callerOf"]>[0], headers: Metadata): Admitted {
     const caller = this.#options.callerOf(call);
     if (caller.kind === "node") for (const listener of this.#listeners) listener.proven(call.getPeer());
-    const admitted = originalCaller(caller, headers);
+    const named = originalCaller(caller, headers);
+    const admitted = caller.kind === "local" && this.#options.ignoresUserHeader === true ? { caller } : named;
     const isAllowed = this.#access.get(path)?.includes(callerKind(admitted.caller)) === true;
     if (!isAllowed && admitted.caller.kind === "expired")
       throw new SwarmError(
@@ -172,6 +206,7 @@ export class RpcServer {
       ...defined(this.#admitted.get(call.metadata), "the caller's identity"),
       signal: live.controller.signal,
     });
+    const around: Around = this.#options.around ?? ((_context, handle) => handle());
     const report = (error: unknown): ReturnType<typeof toWire> => {
       if (!isSwarmError(error)) {
         this.#options.logger.error(`${method.path} failed`, {
@@ -184,7 +219,8 @@ export class RpcServer {
     if (!method.requestStream && !method.responseStream) {
       return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => {
         const live = this.#begin(call);
-        void Promise.try(() => handler(call.request, contextOf(call, live)))
+        const context = contextOf(call, live);
+        void around(context, () => Promise.try(() => handler(call.request, context)))
           .finally(live.release)
           .then(
             (response) => callback(null, response),
@@ -195,8 +231,8 @@ export class RpcServer {
     return (call: ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>) => {
       call.on("error", () => undefined);
       const live = this.#begin(call);
-      void (async () => {
-        const context = contextOf(call, live);
+      const context = contextOf(call, live);
+      void around(context, async () => {
         const input =
           "read" in call ? untilEndMarker(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
         const output = handler(input, context) as AsyncIterable<unknown>;
@@ -205,7 +241,7 @@ export class RpcServer {
           if (!call.write(message)) await drainedOrAborted(call, context.signal);
         }
         call.end();
-      })()
+      })
         .finally(live.release)
         .catch((error: unknown) => call.emit("error", report(error)));
     };

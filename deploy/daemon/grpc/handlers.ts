@@ -14,20 +14,16 @@ import {
 } from "../../../proto/gen/local.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
-import type { Access } from "../../../proto/rpc/server.ts";
+import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
 import type { SwarmNode } from "../node.ts";
-import type { NetworkServiceDeps } from "../services/network-lookup.ts";
-import { createClusterNetwork, removeClusterNetwork, withFreeNetworkNames } from "../services/networks.ts";
 
 type Handler = (input: never, context: CallContext) => unknown;
 
-const LOCAL_ONLY = ["local"] as const;
-
 /** Restricts every method of the service to callers on the local socket. */
 export function localAccess<S extends object>(service: S): Access<S> {
-  return Object.fromEntries(Object.keys(service).map((name) => [name, LOCAL_ONLY])) as unknown as Access<S>;
+  return sameAccess(service, ["local"]);
 }
 
 export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService> {
@@ -39,17 +35,6 @@ export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService
     },
   ]);
   return Object.fromEntries(entries) as Handlers<typeof ControlService>;
-}
-
-/** Control as the local socket serves it: network changes go through the network service, as those of Docker's API do. */
-export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof ControlService> {
-  return {
-    ...deps.control,
-    createNetwork: (request, context) => createClusterNetwork(deps, request, context),
-    deployStack: (requests, context) =>
-      deps.control.deployStack(withFreeNetworkNames(deps, requests, context), context),
-    removeNetwork: (request, context) => removeClusterNetwork(deps, request, context),
-  };
 }
 
 export function localHandlers(

@@ -17,6 +17,7 @@ import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
 import { CONTAINER_ROUTES } from "./containers/routes.ts";
 import { SYSTEM_ROUTES } from "./system/routes.ts";
+import { TUNNEL_ROUTES } from "./tunnels/routes.ts";
 
 export const ROUTES: Routes = {
   ...SYSTEM_ROUTES,
@@ -35,4 +36,5 @@ export const ROUTES: Routes = {
   ...SERVICE_ROUTES,
   ...TASK_ROUTES,
   ...SWARM_LOG_ROUTES,
+  ...TUNNEL_ROUTES,
 };

@@ -17,6 +17,8 @@ export class Connections {
   readonly #open = new Map<Socket, Set<AbortController>>();
   /** Oldest first. The value cancels the idle timer. */
   readonly #idle = new Map<Socket, () => void>();
+  /** Connections whose requests are limited elsewhere, so that they cannot overload the others. */
+  readonly #limited = new WeakSet<Socket>();
   #requests = 0;
 
   constructor(clock: Clock) {
@@ -27,7 +29,8 @@ export class Connections {
     return this.#requests > REQUESTS_MAX;
   }
 
-  add(socket: Socket): void {
+  add(socket: Socket, { hasOwnLimit }: { readonly hasOwnLimit?: boolean } = {}): void {
+    if (hasOwnLimit === true) this.#limited.add(socket);
     this.#open.set(socket, new Set());
     // A broken connection also emits "close", which does the cleanup.
     socket.on("error", () => undefined);
@@ -54,12 +57,13 @@ export class Connections {
     if (requests === undefined) return;
     const request = new AbortController();
     requests.add(request);
-    this.#requests++;
+    const weight = this.#limited.has(socket) ? 0 : 1;
+    this.#requests += weight;
     this.#markActive(socket);
     await serve(request.signal);
     request.abort(CLIENT_CLOSED);
     requests.delete(request);
-    this.#requests--;
+    this.#requests -= weight;
     if (requests.size === 0 && !socket.destroyed) this.#markIdle(socket);
   }
 

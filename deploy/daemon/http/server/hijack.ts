@@ -7,8 +7,8 @@ import type { Clock } from "../../../../proto/base/clock.ts";
 import { HttpError } from "./errors.ts";
 
 const HIJACK_PATHS = /^[^?]*\/(containers\/[^?]+\/attach|exec\/[^?]+\/start)(\?|$)/;
-/** The build endpoints. Matched by path because some clients offer "h2c" on every request. */
-const HTTP2_PATHS = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session)(\?|$)/;
+/** The build endpoints and the tunnels. Matched by path because some clients offer "h2c" on every request. */
+const UPGRADE_PATHS = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session|tsswarm\/rpc|tsswarm\/nodes\/[^?]+\/dial)(\?|$)/;
 const PROBE_MS = 5_000;
 /** Time for the client to close first. Closing with unread input can discard the end of the response. */
 const LINGER_MS = 5_000;
@@ -17,7 +17,7 @@ const LINE_BYTES_MAX = 256;
 /** Node hands over a request's connection if `upgrade` is true. Chunked input without an upgrade stays plain HTTP. */
 export class ApiMessage extends IncomingMessage {
   get upgrade(): boolean {
-    if (this.method === "POST" && HTTP2_PATHS.test(this.url ?? "")) return true;
+    if (this.method === "POST" && UPGRADE_PATHS.test(this.url ?? "")) return true;
     if (this.method !== "POST" || !HIJACK_PATHS.test(this.url ?? "")) return false;
     return this.headers.upgrade !== undefined || this.headers["transfer-encoding"] === undefined;
   }

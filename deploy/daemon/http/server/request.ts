@@ -2,10 +2,12 @@
 
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
+import type { Peer } from "./peer.ts";
 import type { Query } from "./query.ts";
 
 /** The signal aborts when the client disconnects, the daemon stops, or the response is complete. */
 export interface ApiRequest extends CallContext {
+  readonly peer: Peer;
   /** The client's minor API version, from 24 to 51. */
   readonly version: number;
   /** The value of `{ref}` in the route's path. */

@@ -22,6 +22,8 @@ export interface BufferedResponse {
 export interface Http2Response {
   readonly kind: "http2";
   readonly serve: (socket: Socket) => Promise<void>;
+  /** The flow control window fits a default send buffer. */
+  readonly hasSmallWindow?: boolean;
 }
 
 export type ApiResponse = HttpResponse | Http2Response;
@@ -64,7 +66,7 @@ export function stream(body: BodyChunks, headers: Headers): ApiResponse {
   return { kind: "stream", headers, body };
 }
 
-export function http2(request: ApiRequest, serve: Http2Response["serve"]): ApiResponse {
+export function http2(request: ApiRequest, serve: Http2Response["serve"]): Http2Response {
   if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request requires the header "Upgrade: h2c"');
   return { kind: "http2", serve };
 }

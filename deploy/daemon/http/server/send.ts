@@ -66,8 +66,8 @@ export async function sendRaw(
 }
 
 /** Discards any bytes that came with the header, as Docker does: dockerode sends an empty chunked body. */
-export async function switchToHttp2({ serve }: Http2Response, socket: Socket): Promise<void> {
-  setSendQueueSize(socket, HTTP2_QUEUE_BYTES);
+export async function switchToHttp2({ hasSmallWindow, serve }: Http2Response, socket: Socket): Promise<void> {
+  if (hasSmallWindow !== true) setSendQueueSize(socket, HTTP2_QUEUE_BYTES);
   const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
   await new Promise((resolve) => socket.write(text, resolve));
   if (socket.readable) await serve(socket.setKeepAlive(true, KEEP_ALIVE_MS).once("end", () => socket.destroy()));

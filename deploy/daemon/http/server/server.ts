@@ -4,13 +4,14 @@ import { type IncomingMessage, type Server, type ServerResponse, createServer } 
 import { Socket } from "node:net";
 import { attributeEventsTo } from "../../../../agent/index.ts";
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
-import { AssertionError } from "../../../../proto/base/assert.ts";
+import { AssertionError, defined } from "../../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Backend, Routes } from "../route.ts";
 import { type ApiResponse, json } from "./response.ts";
 import { readFields, readText } from "./body.ts";
 import { Connections } from "./connections.ts";
 import { HttpError, statusOf } from "./errors.ts";
+import { type Peer, eventAuthor } from "./peer.ts";
 import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
 import { send, sendRaw, switchToHttp2, serializeResponse } from "./send.ts";
@@ -40,6 +41,8 @@ export class ApiServer {
   readonly #http: Server;
   readonly #hijacked = new WeakSet<Socket>();
   readonly #users = new Users();
+  /** Invariant: every accepted connection has an entry. There is no default caller. */
+  readonly #peers = new WeakMap<Socket, Promise<Peer>>();
 
   constructor(options: ApiServerOptions) {
     this.#options = options;
@@ -60,8 +63,22 @@ export class ApiServer {
     });
   }
 
+  /** Serves a client with full access, from one of the Docker API's own listeners. */
   accept(socket: Socket): void {
+    const isOnUnixSocket = socket.remoteAddress === undefined;
+    const peer = this.#users.at(socket).then((user): Peer => ({ caller: { kind: "local", user }, isOnUnixSocket }));
     this.#connections.add(socket);
+    this.#read(socket, peer);
+  }
+
+  /** Serves a client that was identified elsewhere. */
+  acceptAs(socket: Socket, peer: Peer): void {
+    this.#connections.add(socket, { hasOwnLimit: peer.admit !== undefined });
+    this.#read(socket, Promise.resolve(peer));
+  }
+
+  #read(socket: Socket, peer: Promise<Peer>): void {
+    this.#peers.set(socket, peer);
     socket.once("end", () => {
       if (!this.#hijacked.has(socket)) this.#connections.abandon(socket);
     });
@@ -109,9 +126,12 @@ export class ApiServer {
   async #dispatch({ message, body }: Exchange, signal: AbortSignal): Promise<ApiResponse> {
     if (this.#connections.isOverloaded) throw new HttpError(503, "too many concurrent requests; try again later");
     if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
+    const peer = await defined(this.#peers.get(message.socket), "the connection's client");
+    await peer.admit?.(signal).catch((error: unknown) => {
+      throw isSwarmError(error, "ResourceExhausted") ? new HttpError(429, error.message) : error;
+    });
     const { route, ...target } = this.#router(message);
     const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request body" };
-    const user = await this.#users.at(message.socket);
     const query = isPruneWithForm(message)
       ? target.query.withForm(await withDeadline(deadline, (until) => abortable(readText(body), until)))
       : target.query;
@@ -120,12 +140,13 @@ export class ApiServer {
       query,
       signal,
       body,
-      caller: { kind: "local", user },
+      peer,
+      caller: peer.caller,
       header: (name) => String(message.headers[name.toLowerCase()] ?? ""),
       json: () => withDeadline(deadline, (until) => abortable(readFields(body), until)),
     };
     const backend = await this.#options.backend;
-    return attributeEventsTo(user, () => route(request, backend));
+    return attributeEventsTo(eventAuthor(peer.caller), () => route(request, backend));
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */

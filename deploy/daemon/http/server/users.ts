@@ -1,5 +1,5 @@
-// Identifies Docker API clients for the audit trail. This is not authorization: any client that connects has full
-// access.
+// Names the clients of the Docker API's own listeners for the audit trail. This is not authorization: any client that
+// connects there has full access.
 
 import { execFile } from "node:child_process";
 import type { Socket } from "node:net";
@@ -12,14 +12,11 @@ const LOOKUP_MS = 2_000;
 const NAMES_MAX = 1_024;
 
 export class Users {
-  readonly #ofSocket = new WeakMap<Socket, Promise<string>>();
   readonly #names = new Map<number, Promise<string>>();
 
   /** Returns a name such as "root", "alice", "alice (as root)" or "deployer (certificate)". Never rejects. */
   at(socket: Socket): Promise<string> {
-    const user = this.#ofSocket.get(socket) ?? this.#find(socket).then(sanitizeUserName);
-    this.#ofSocket.set(socket, user);
-    return user;
+    return this.#find(socket).then(sanitizeUserName);
   }
 
   async #find(socket: Socket): Promise<string> {
