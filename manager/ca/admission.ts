@@ -2,12 +2,13 @@
 // before it signs a certificate, and again in the transaction, so that concurrent joins cannot exceed a token's uses.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { JoinTokenUse } from "../../proto/gen/join-tokens.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { JOIN_TOKEN_LENGTH_MAX } from "../../proto/model/join-token.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
-import { type NormalizedJoinToken, joinHash, joinTokenState } from "../../proto/model/stored-join-token.ts";
+import { type NormalizedJoinToken, joinTokenState } from "../../proto/model/stored-join-token.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -36,7 +37,7 @@ export function admit(view: ReadTx, request: JoinRequest, nowMs: number): Admiss
   const [cluster] = view.clusters.all();
   const permanent = cluster && roleOfToken(request.token, cluster.rootCa);
   if (permanent !== undefined) return { role: permanent };
-  const [stored] = view.joinTokens.byHash(joinHash(request.token));
+  const [stored] = view.joinTokens.byHash(sha256Hex(request.token));
   if (stored === undefined) throw invalidToken();
   const role = stored.role === NodeRole.MANAGER ? "manager" : "worker";
   const retried = nowMs < stored.expiresAtMs ? earlierAttempt(view, stored, request) : undefined;
@@ -64,7 +65,7 @@ export function storeAdmitted(
   }
   tx.nodes.create({ ...node, spec: { ...node.spec, labels: stored?.labels ?? {} } });
   if (stored === undefined) return;
-  const use = { nodeId: node.id, requestHash: joinHash(request.csrPem), abandoned: false };
+  const use = { nodeId: node.id, requestHash: sha256Hex(request.csrPem), abandoned: false };
   tx.joinTokens.update({
     ...stored,
     uses: stored.uses + (retried === undefined ? 1 : 0),
@@ -86,7 +87,7 @@ function earlierAttempt(
   token: NormalizedJoinToken,
   request: JoinRequest,
 ): Pick<Admission, "retried" | "node"> | undefined {
-  const hash = joinHash(request.csrPem);
+  const hash = sha256Hex(request.csrPem);
   const retried = token.recentUses.findLast(({ requestHash }) => requestHash === hash);
   if (retried === undefined) return undefined;
   if (retried.abandoned) return { retried };

@@ -160,12 +160,6 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     },
   },
   node: { message: Node, normalize: normalizeNode, lookups: {}, secrets: {} },
-  joinToken: {
-    message: JoinToken,
-    normalize: withMeta,
-    lookups: { byHash: by(({ hash }) => hash) },
-    secrets: { hash: "never shown" },
-  },
   network: {
     message: Network,
     normalize: normalizeNetwork,
@@ -240,6 +234,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   userCa: { message: UserCa, normalize: withMeta, lookups: {}, secrets: { keyPem: "never shown" } },
   user: { message: User, normalize: normalizeUser, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
+  joinToken: {
+    message: JoinToken,
+    normalize: withMeta,
+    lookups: { byHash: by(({ hash }) => hash) },
+    secrets: { hash: "never shown" },
+  },
   webhook: {
     message: Webhook,
     normalize: withMeta,

@@ -1,6 +1,5 @@
-// The rules for stored join tokens that the CA, the control API and the CLI share: their hash, state and revocation.
+// The rules for stored join tokens that the CA, the control API and the CLI share: their state and revocation.
 
-import { createHash } from "node:crypto";
 import type { JoinToken } from "../gen/join-tokens.ts";
 import type { Meta } from "../gen/objects.ts";
 
@@ -11,11 +10,6 @@ export type JoinTokenState = "active" | "revoked" | "expired" | "used up";
 export type Revocation = "an administrator" | "a rotation" | "a restore from a backup";
 
 export const USES_MAX = 100_000;
-
-/** A token has 128 random bits, so its hash needs no salt. */
-export function joinHash(content: string | Uint8Array): string {
-  return createHash("sha256").update(content).digest("hex");
-}
 
 export function joinTokenState(token: JoinToken, nowMs: number): JoinTokenState {
   if (token.revokedBy !== "") return "revoked";

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { printDuration } from "../../../proto/base/units.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
@@ -15,7 +16,7 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { newJoinToken } from "../../../proto/model/join-token.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { USES_MAX, joinHash, joinTokenState, revoked } from "../../../proto/model/stored-join-token.ts";
+import { USES_MAX, joinTokenState, revoked } from "../../../proto/model/stored-join-token.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
@@ -48,7 +49,7 @@ export function createJoinToken(
     freeOnePlace(tx);
     const { labels, lifetimeMs, role, usesMax } = request;
     const token = newJoinToken(theCluster(tx).rootCa.caDigest, random);
-    const fields = { id: newId(random), hash: joinHash(token), expiresAtMs: tx.atMs + lifetimeMs };
+    const fields = { id: newId(random), hash: sha256Hex(token), expiresAtMs: tx.atMs + lifetimeMs };
     const stored = withMeta(JoinToken.create({ ...fields, labels, role, usesMax }));
     tx.joinTokens.create(stored);
     return { token, stored: redactFor(context, "joinToken", stored) };
@@ -64,7 +65,7 @@ export function listJoinTokens({ clock, store }: JoinTokenDeps, context: CallCon
 /** The token stays stored, so that a join with it gets the reason. */
 export function revokeJoinToken({ store }: JoinTokenDeps, ref: string): Promise<RemoveResponse> {
   return store.update(({ joinTokens }) => {
-    const byText = joinTokens.byHash(joinHash(ref));
+    const byText = joinTokens.byHash(sha256Hex(ref));
     // The usual error would repeat the secret.
     if (ref.includes("SWMTKN-") && byText.length === 0)
       throw new SwarmError(
