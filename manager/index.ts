@@ -14,3 +14,6 @@ export type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.t
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { Manager } from "./manager.ts";
 export type { ImageLookupState } from "./image-lookup.ts";
+export { visibleEvent } from "./users/view/events.ts";
+export { visibleInfo } from "./users/view/info.ts";
+export { withoutCause } from "./users/view/text.ts";

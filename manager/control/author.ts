@@ -2,6 +2,7 @@
 
 import { never } from "../../proto/base/assert.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
+import { userAuthor } from "../../proto/model/users/user.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { MemberInfo } from "./nodes/members.ts";
@@ -25,7 +26,7 @@ export function authorOf(
       return host === undefined ? user : `${user} on ${host}`;
     }
     case "user":
-      return `${caller.name} (user)`;
+      return userAuthor(caller.name);
     case "node":
       return `node ${named(caller.nodeId) ?? ""} (${caller.nodeId})`;
     case "anonymous":

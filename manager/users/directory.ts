@@ -60,6 +60,10 @@ export class UserDirectory {
     return findUser(store.view(), keyHash, clock.now());
   }
 
+  has(name: string): boolean {
+    return this.#options.store.view().users.byName(name).length > 0;
+  }
+
   exist(): boolean {
     return this.#options.store.view().users.count() > 0;
   }

@@ -10,6 +10,7 @@ import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../proto/rpc/methods.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { auditedExec } from "./audit/task-exec.ts";
+import { asAuthor } from "./authors.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
@@ -32,9 +33,9 @@ export class Gate {
       const permission = LOCAL_PERMISSIONS[call.name];
       const context = await this.authorize(call.context, permission, rpcName(call.name));
       const user = limitedUser(context);
-      if (user === undefined) return invoke(deps.local, { ...call, context });
       const restrict = permission === "deploy" ? restrictLocalImages : restrictLocalReads;
-      return invoke(restrict(deps, user), { ...call, context });
+      const handlers = user === undefined ? deps.local : restrict(deps, user);
+      return asAuthor(context.caller, () => invoke(handlers, { ...call, context }));
     });
   }
 
@@ -46,6 +47,11 @@ export class Gate {
     const user = await this.#deps.manager().users.authenticate(caller.keyHash, signal);
     requirePermission(user, permission, call);
     return { ...context, user };
+  }
+
+  /** Throws FailedPrecondition on a node that is not a manager. */
+  isUser(name: string): boolean {
+    return this.#deps.manager().users.has(name);
   }
 
   /** Writes the error to the audit log if it, or its cause, denied a user's call. Never rejects. */

@@ -25,6 +25,11 @@ export interface NetworkServiceDeps {
   readonly clock: Clock;
 }
 
+interface Access {
+  /** The caller is a viewer or deployer, who sees only the predefined ones of the local networks. */
+  readonly isLimited?: boolean | undefined;
+}
+
 export interface KnownNetwork extends NormalizedNetwork {
   readonly scope: "local" | "swarm";
   readonly auxiliary: LocalNetwork["auxiliary"];
@@ -36,13 +41,13 @@ export interface KnownNetwork extends NormalizedNetwork {
  */
 export async function listNetworks(
   deps: NetworkServiceDeps,
-  { filters, clusterView }: { readonly filters: readonly Filter[]; readonly clusterView: boolean },
+  { filters, clusterView, isLimited }: Access & { readonly filters: readonly Filter[]; readonly clusterView: boolean },
   context: CallContext,
 ): Promise<readonly KnownNetwork[]> {
   const unused = filters.some(({ key }) => key === "dangling") ? await unusedIds(deps, context) : undefined;
   const select = (all: readonly KnownNetwork[]): KnownNetwork[] =>
     selectNetworks(all, { filters, isUnused: ({ id }) => unused?.has(id) === true });
-  const local = await localNetworks(deps);
+  const local = await visibleLocalNetworks(deps, { isLimited });
   if (clusterView && deps.role() === "manager")
     return select([...(await storedNetworks(deps, [], context)), ...local.filter((each) => !isPredefined(each))]);
   const scope = filterValues(filters, "scope").join();
@@ -54,13 +59,13 @@ export async function listNetworks(
 /** Finds a network by ID, name or ID prefix. A local network wins over a cluster network of the same name. `scope` may be empty. */
 export async function findNetwork(
   deps: NetworkServiceDeps,
-  { ref, scope }: { readonly ref: string; readonly scope: string },
+  { ref, scope, isLimited }: Access & { readonly ref: string; readonly scope: string },
   context: CallContext,
 ): Promise<KnownNetwork> {
   if (scope === "swarm" && deps.role() === "manager")
     return { ...ofCluster((await deps.control.getNetwork({ ref }, context)).network ?? Network.create()), scope };
   const nameIs = ({ spec }: KnownNetwork): boolean => spec.name === ref;
-  const local = scope === "swarm" ? [] : await localNetworks(deps);
+  const local = scope === "swarm" ? [] : await visibleLocalNetworks(deps, { isLimited });
   // A local name spares the call to the managers, unless it could also be the ID of a cluster network.
   const isLocal = scope === "local" || local.some((each) => each.id === ref || (nameIs(each) && !isId(ref)));
   const cluster = isLocal ? [] : await clusterNetworks(deps, context).catch(noneWithoutLeader);
@@ -74,17 +79,23 @@ export async function findNetwork(
 export function attachedContainers(
   { components }: NetworkServiceDeps,
   networkId: string,
-): readonly { readonly id: string; readonly name: string; readonly endpoint: Endpoint }[] {
+): readonly { readonly id: string; readonly name: string; readonly isTask: boolean; readonly endpoint: Endpoint }[] {
   return components.engine.list().flatMap((container) => {
     const endpoint = components.localNetworks
       .connectionsOf(container.id)
       .endpoints.find((each) => each.networkId === networkId);
-    return endpoint === undefined ? [] : [{ id: container.id, name: container.view().name, endpoint }];
+    if (endpoint === undefined) return [];
+    const { name, owner } = container.view();
+    return [{ id: container.id, name, isTask: owner === "task", endpoint }];
   });
 }
 
 export async function localNetworks({ components }: NetworkServiceDeps): Promise<readonly KnownNetwork[]> {
   return (await components.localNetworks.catalog()).list().map(ofMachine);
+}
+
+async function visibleLocalNetworks(deps: NetworkServiceDeps, { isLimited }: Access): Promise<readonly KnownNetwork[]> {
+  return (await localNetworks(deps)).filter((network) => isLimited !== true || isPredefined(network));
 }
 
 /** Leaves out the cluster's `host` and `none`, because every node has its own. */

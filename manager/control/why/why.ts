@@ -124,6 +124,6 @@ function isFailure(state: TaskState): boolean {
   return isFailed(state) || state === TaskState.ORPHANED;
 }
 
-function reasonOf({ updateStatus }: NormalizedService): string {
+export function reasonOf({ updateStatus }: NormalizedService): string {
   return isPaused(updateStatus) ? `the update is paused: ${updateStatus.message}` : "";
 }

@@ -7,7 +7,7 @@ import { commitEvents } from "../../events/commit-events.ts";
 import type { HistoricalCommit } from "../types.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { Kind } from "../../store/kinds.ts";
-import { changedLines, diffSubject } from "./diff-fields.ts";
+import { changedLines, diffSubject, pathOf } from "./diff-fields.ts";
 
 /** Edits listed per object. Older ones are only counted. */
 const EDITS_MAX = 10;
@@ -60,7 +60,7 @@ export class Activity {
     const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
     const lines = action === "update" ? changedLines({ before, after }, []) : [];
     if (action === "update" && lines.length === 0) return;
-    const paths = [...new Set(lines.map((line) => line.slice("~ ".length, line.indexOf(": "))))];
+    const paths = [...new Set(lines.map(pathOf))];
     const by = commit.author ?? commitEvents(commit).find(({ id }) => id === object.id)?.attributes["by"] ?? "";
     const ofKind = this.#edited.get(kind) ?? new Map<string, Edited>();
     const { edits = [], earlierEdits = 0 } = ofKind.get(object.id) ?? {};

@@ -80,6 +80,11 @@ export function diffSubject<K extends Kind>(kind: K, object: Objects[K] | undefi
   return object === undefined || isHidden({ kind, object }) ? undefined : ROWS[kind]?.(object);
 }
 
+/** The field that a line of `changedLines` is about, without its values. */
+export function pathOf(line: string): string {
+  return line.slice("~ ".length, line.indexOf(": "));
+}
+
 /** Returns one line per changed field. Network names are looked up in `views`. */
 export function changedLines(
   { before, after }: { readonly before: DiffSubject | undefined; readonly after: DiffSubject | undefined },

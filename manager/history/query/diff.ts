@@ -3,24 +3,35 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { ObjectDiff, TaskTurnover } from "../../../proto/gen/past.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { serviceWithCounts } from "../../control/services/counts.ts";
 import { compareText } from "../../control/text.ts";
 import type { History } from "../types.ts";
 import type { Kind } from "../../store/kinds.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isVisibleKind, visibleObject } from "../../users/view/visible.ts";
 import { Activity } from "./activity.ts";
-import { COMPARED_KINDS, changedLines, diffSubject } from "./diff-fields.ts";
+import { COMPARED_KINDS, changedLines, diffSubject, pathOf } from "./diff-fields.ts";
 
 interface Period {
   readonly first: ReadTx;
   readonly last: ReadTx;
   readonly activity: Activity;
+  readonly user: NormalizedUser | undefined;
+}
+
+interface DiffRequest {
+  readonly sinceMs: UnixMs;
+  readonly untilMs: UnixMs;
+  /** Set for a viewer or deployer. */
+  readonly user?: NormalizedUser | undefined;
 }
 
 /** Sorted by kind and name. Throws FailedPrecondition if the history does not cover both times. */
 export async function differences(
   history: History,
-  { sinceMs, untilMs }: { readonly sinceMs: UnixMs; readonly untilMs: UnixMs },
+  { sinceMs, untilMs, user }: DiffRequest,
   signal: AbortSignal,
 ): Promise<readonly ObjectDiff[]> {
   const first = await history.stateAt(sinceMs, signal, "brief");
@@ -31,10 +42,10 @@ export async function differences(
     if (commit.version > last.version) break;
     activity.add(commit);
   }
-  return COMPARED_KINDS.flatMap((kind) => {
+  return COMPARED_KINDS.filter((kind) => user === undefined || isVisibleKind(kind)).flatMap((kind) => {
     const present = [first, last].flatMap((view) => view[`${kind}s`].all().map(({ id }) => id));
     return [...new Set([...present, ...activity.edited(kind).keys()])]
-      .flatMap((id) => objectDiff({ first, last, activity }, kind, id) ?? [])
+      .flatMap((id) => objectDiff({ first, last, activity, user }, kind, id) ?? [])
       .sort((a, b) => compareText(a.name, b.name));
   });
 }
@@ -45,7 +56,7 @@ function objectDiff(period: Period, kind: Kind, id: string): ObjectDiff | undefi
   const edited = period.activity.edited(kind).get(id);
   const known = after ?? before ?? edited;
   if (known === undefined) return undefined;
-  const fields = changedLines({ before, after }, views);
+  const fields = visibleLines(period, { kind, id, lines: changedLines({ before, after }, views) });
   const tasks = kind === "service" ? turnover(period, id) : undefined;
   const as = (change: string): ObjectDiff => {
     const { edits = [], earlierEdits = 0 } = edited ?? {};
@@ -58,6 +69,23 @@ function objectDiff(period: Period, kind: Kind, id: string): ObjectDiff | undefi
   const isCalm =
     tasks === undefined || (tasks.created + tasks.failed === 0 && tasks.runningBefore === tasks.runningAfter);
   return isCalm ? undefined : as("unchanged");
+}
+
+/** Compares the masked objects instead, and names the fields whose change the mask conceals. */
+function visibleLines(
+  { first, last, user }: Period,
+  { kind, id, lines }: { readonly kind: Kind; readonly id: string; readonly lines: readonly string[] },
+): readonly string[] {
+  if (user === undefined || lines.length === 0) return lines;
+  const views = [first, last];
+  const [before, after] = views.map((view) => {
+    const object = view[`${kind}s`].get(id);
+    return diffSubject(kind, object && visibleObject(kind, object, { user, view }));
+  });
+  const shown = changedLines({ before, after }, views);
+  const paths = new Set(shown.map(pathOf));
+  const concealed = [...new Set(lines.map(pathOf))].filter((path) => !paths.has(path));
+  return [...shown, ...concealed.map((path) => `~ ${path}: ${HIDDEN}`)];
 }
 
 function turnover({ activity, first, last }: Period, serviceId: string): TaskTurnover {

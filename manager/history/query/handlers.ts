@@ -5,6 +5,7 @@ import type { Clock, UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import { ObjectDiff, type PastSource } from "../../../proto/gen/past.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { GroupLog } from "../../membership/group-log.ts";
@@ -44,11 +45,12 @@ export function createHistoryQueries(options: HistoryQueryOptions): HistoryQueri
       const kept = last?.atMs === request.atMs ? last.view.deref() : undefined;
       yield* readAt({ clock, view: kept ?? (await load(request.atMs, context.signal)) }, request, context);
     },
-    async *diffPast({ sinceMs, untilMs }, { signal }) {
+    async *diffPast({ sinceMs, untilMs }, context) {
+      const { signal } = context;
       const before = await caughtUp(options, signal);
       // The leader's clock may be ahead of this one.
       const period = { sinceMs: Math.max(sinceMs, history.reach().fromMs), untilMs: untilMs ?? Infinity };
-      const found = await differences(history, period, signal);
+      const found = await differences(history, { ...period, user: limitedUser(context) }, signal);
       // Reading may have uncovered corruption, and with it new gaps.
       let source: PastSource | undefined = { ...before, reach: history.reach() };
       for await (const objects of yieldBetweenPages(paginate(found, ObjectDiff), { clock, signal })) {

@@ -5,6 +5,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { Cluster, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ReadPastRequest, ReadPastResponse } from "../../../proto/gen/past.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
@@ -15,6 +16,7 @@ import { getNode, listNodes } from "../../control/nodes/nodes.ts";
 import { findService, listServices } from "../../control/services/services.ts";
 import { listTasks } from "../../control/tasks.ts";
 import { why } from "../../control/why/why.ts";
+import { responseMask } from "../../users/view/control.ts";
 import type { HistoricalView } from "../types.ts";
 
 type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
@@ -46,9 +48,11 @@ export async function* readAt(
     throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);
   const name = method as keyof typeof reads;
   const { requestDeserialize, responseSerialize } = ControlService[name];
+  const user = limitedUser(context);
+  const mask = user && responseMask(name, { user, view, nowMs: atMs });
   const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
   for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
-    yield { response: responseSerialize(message as never) };
+    yield { response: responseSerialize((mask === undefined ? message : mask(message)) as never) };
 }
 
 /** The log does not record Raft reachability, so a manager counts as reachable if its node was ready. */

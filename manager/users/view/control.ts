@@ -1,14 +1,50 @@
 // Hides what a viewer, or a deployer outside their stacks, may not see in the cluster API.
 
-import { ControlService } from "../../../proto/gen/control.ts";
+import { ControlService, type WatchRequest } from "../../../proto/gen/control.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { intercept, rpcName } from "../../../proto/rpc/intercept.ts";
+import { intercept, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
+import { KIND_NAMES } from "../../store/kinds.ts";
+import { CONTROL_PERMISSIONS } from "../permissions.ts";
+import type { Mask } from "./mask.ts";
+import { RESPONSES } from "./responses.ts";
+import { type Reader, isVisibleKind } from "./visible.ts";
 
-export function restrictReads(_handlers: ClusterControl, _deps: ControlDeps, user: NormalizedUser): ClusterControl {
-  return intercept(ControlService, ({ name }) => {
-    throw denied(user, `may not call ${rpcName(name)}`);
+/** A deployer's other calls pass unchanged, because they concern only that deployer's stacks. */
+export function restrictReads(
+  handlers: ClusterControl,
+  { clock, store }: Pick<ControlDeps, "clock" | "store">,
+  user: NormalizedUser,
+): ClusterControl {
+  return intercept(ControlService, (call) => {
+    const { name } = call;
+    if (CONTROL_PERMISSIONS[name] === "deploy" && RESPONSES[name] === undefined) return invoke(handlers, call);
+    const mask = (response: unknown): unknown =>
+      responseMask(name, { user, view: store.view(), nowMs: clock.now() })(response);
+    const input = name === "watch" ? visibleWatch(user, call.input as WatchRequest) : call.input;
+    const answer = invoke(handlers, { ...call, input });
+    return ControlService[name].responseStream
+      ? masked(answer as AsyncIterable<unknown>, mask)
+      : (answer as Promise<unknown>).then(mask);
   });
+}
+
+/** Throws PermissionDenied for a method whose response has no mask. */
+export function responseMask(name: keyof ControlService, reader: Reader): Mask<unknown> {
+  const mask = RESPONSES[name]?.(reader);
+  if (mask === undefined) throw denied(reader.user, `may not call ${rpcName(name)}: it requires the admin role`);
+  return mask as Mask<unknown>;
+}
+
+async function* masked(responses: AsyncIterable<unknown>, mask: Mask<unknown>): AsyncGenerator {
+  for await (const response of responses) yield mask(response);
+}
+
+/** Selecting the kinds in the request keeps hidden changes from showing up as empty messages, which have a meaning. */
+function visibleWatch(user: NormalizedUser, request: WatchRequest): WatchRequest {
+  const hidden = KIND_NAMES.find((kind) => !isVisibleKind(kind) && request.kinds.includes(kind));
+  if (hidden !== undefined) throw denied(user, `may not watch the kind ${hidden}: it requires the admin role`);
+  return request.kinds.length > 0 ? request : { ...request, kinds: KIND_NAMES.filter(isVisibleKind) };
 }

@@ -24,6 +24,11 @@ export const ROLE_NAMES: Readonly<Record<UserRole, string>> = {
   [UserRole.ADMIN]: "admin",
 };
 
+/** How events and history name a user. Authors on the local sockets never end this way. */
+export function userAuthor(name: string): string {
+  return `${name} (user)`;
+}
+
 export function normalizeUser(user: User): NormalizedUser {
   const spec = user.spec ?? UserSpec.create();
   return { ...user, meta: user.meta ?? Meta.create(), spec: { ...spec, limits: spec.limits ?? UserLimits.create() } };

@@ -7,8 +7,21 @@ import { intercept, rpcName } from "../../../../proto/rpc/intercept.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import type { GateDeps } from "../deps.ts";
 
-export function restrictLocalReads(_deps: GateDeps, user: NormalizedUser): Handlers<LocalService> {
-  return intercept(LocalService, ({ name }) => {
-    throw denied(user, `may not call ${rpcName(name)}`);
-  });
+/** Methods that are not listed here are denied, whatever their permission. */
+export function restrictLocalReads({ local }: GateDeps, user: NormalizedUser): Handlers<LocalService> {
+  return {
+    ...intercept(LocalService, ({ name }) => {
+      throw denied(user, `may not call ${rpcName(name)}: it requires the admin role`);
+    }),
+    version: local.version,
+    async info(request, context) {
+      // Workers have no users, and never load the manager.
+      const { visibleInfo } = await import("../../../../manager/index.ts");
+      return visibleInfo(await local.info(request, context));
+    },
+    // History queries mask their results themselves, because only they have the objects.
+    openPast: local.openPast,
+    readPast: local.readPast,
+    diffPast: local.diffPast,
+  };
 }

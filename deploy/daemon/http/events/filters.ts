@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import type { EngineEvent } from "../../../../agent/index.ts";
 import { type FilterTable, type FilterTest, byLabels } from "../../../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { userAuthor } from "../../../../proto/model/users/user.ts";
 
 /** With a shorter minimum, names would be mistaken for ID prefixes. */
 const ID_LENGTH_MIN = 6;
@@ -31,8 +32,17 @@ function isIdPrefix(id: string | undefined, value: string): boolean {
   return value.length >= ID_LENGTH_MIN && id?.startsWith(value) === true;
 }
 
+/** The name of a user matches only that user. Any other value matches the leading words of an author. */
+export function byAuthor(isUser: (name: string) => boolean): FilterTest<EngineEvent> {
+  return (value) => {
+    const author = isUser(value) ? userAuthor(value) : value;
+    if (author.endsWith(userAuthor(""))) return ({ attributes }) => attributes["by"] === author;
+    return ({ attributes }) => `${attributes["by"] ?? ""} `.startsWith(`${value} `);
+  };
+}
+
 export const EVENT_FILTERS: FilterTable<EngineEvent> = {
-  by: (value) => (event) => `${event.attributes["by"] ?? ""} `.startsWith(`${value} `),
+  by: byAuthor(() => false),
   config: byObjectOrChild("config"),
   container: byObject("container"),
   daemon: byObject("daemon"),

@@ -5,13 +5,17 @@ import type { EngineEvent } from "../../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
+import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import type { EventMessage, Responses } from "../../../docker/json/responses.ts";
+import { visibleEvents } from "../../access/view/events.ts";
 import { JSON_TYPE, stream } from "../server/response.ts";
 import type { Route } from "../route.ts";
-import { EVENT_FILTERS } from "./filters.ts";
+import { EVENT_FILTERS, byAuthor } from "./filters.ts";
 import { streamEvents } from "./stream.ts";
 
-export const events: Route = ({ query, signal }, { clock, components, manager }) => {
+export const events: Route = (request, { clock, components, gate, manager }) => {
+  const { query, signal } = request;
+  const user = limitedUser(request);
   const sinceMs = query.timeMs("since");
   const untilMs = query.string("until") === "" ? Infinity : query.timeMs("until");
   if (sinceMs > untilMs)
@@ -23,7 +27,7 @@ export const events: Route = ({ query, signal }, { clock, components, manager })
   // Docker ignores unknown filter keys here, and some tools send them.
   const holds = compileFilters(
     query.filters().filter(({ key }) => isExtended || Object.hasOwn(EVENT_FILTERS, key)),
-    EVENT_FILTERS,
+    { ...EVENT_FILTERS, by: byAuthor((name) => manager() !== undefined && gate.isUser(name)) },
   );
   const withHistory = query.string("since") + query.string("until") !== "";
   const isInPeriod = ({ atUs }: EngineEvent): boolean =>
@@ -34,7 +38,8 @@ export const events: Route = ({ query, signal }, { clock, components, manager })
       clock,
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
-    for await (const item of streamEvents(sources, { sinceMs, untilMs, withHistory }, signal)) {
+    const all = streamEvents(sources, { sinceMs, untilMs, withHistory }, signal);
+    for await (const item of user === undefined ? all : visibleEvents(user, all)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);

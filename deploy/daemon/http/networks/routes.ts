@@ -2,6 +2,7 @@
 
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
 import { localNetworkWarnings } from "../../../../proto/model/network/options.ts";
+import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
@@ -21,19 +22,21 @@ const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
   const { query, version } = request;
   const found = await listNetworks(
     backend,
-    { filters: query.filters(), clusterView: query.boolean("cluster-view") },
+    { filters: query.filters(), clusterView: query.boolean("cluster-view"), isLimited: isLimited(request) },
     request,
   );
   // Before API 1.28 the list included the containers.
-  return json(found.map((each) => scopedJson(each, version < 28 ? containersJson(each, backend) : {}, request)));
+  return json(
+    found.map((each) => scopedJson(each, version < 28 ? containersJson(each, request, backend) : {}, request)),
+  );
 };
 
 export const NETWORK_ROUTES: Routes = {
   "GET /networks": list,
   "GET /networks/": list,
   "GET /networks/{ref}": async (request, backend) => {
-    const network = await findNetwork(backend, lookupOf(request), request);
-    const shown = scopedJson(network, containersJson(network, backend), request);
+    const network = await findNetwork(backend, { ...lookupOf(request), isLimited: isLimited(request) }, request);
+    const shown = scopedJson(network, containersJson(network, request, backend), request);
     if (!request.query.boolean("verbose") || network.scope === "local" || backend.role() !== "manager")
       return json(shown);
     const details = await backend.control.getNetwork({ ref: network.id }, request);
@@ -93,9 +96,15 @@ function scopedJson(network: KnownNetwork, containers: JsonObject, { query }: Ap
   return query.boolean("tsswarm-form") ? shown : { ...shown, ...dockerNetworkFields(shown, network) };
 }
 
-function containersJson(network: KnownNetwork, backend: Backend): JsonObject {
+function isLimited(request: ApiRequest): boolean {
+  return limitedUser(request) !== undefined;
+}
+
+/** Standalone containers are for admins. */
+function containersJson(network: KnownNetwork, request: ApiRequest, backend: Backend): JsonObject {
+  const attached = attachedContainers(backend, network.id).filter(({ isTask }) => isTask || !isLimited(request));
   return Object.fromEntries(
-    attachedContainers(backend, network.id).map(({ endpoint, id, name }) => [
+    attached.map(({ endpoint, id, name }) => [
       id,
       {
         Name: name,

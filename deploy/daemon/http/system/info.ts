@@ -6,6 +6,7 @@ import { machine as architecture } from "node:os";
 import type { RegistryClientOptions } from "../../../../agent/index.ts";
 import type { InfoResponse } from "../../../../proto/gen/local.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
+import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { RUNTIME } from "../../../docker/json/container/unsupported.ts";
 import { hostInfoJson } from "../../../docker/json/info.ts";
@@ -67,7 +68,8 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     ContainersStopped: states.length - running.length - paused.length,
     ...BUILT_IN,
     ...(await limitsJson(node)),
-    ...registriesJson(components.registries.options),
+    // The addresses of mirrors and proxies can hold credentials.
+    ...(limitedUser(request) === undefined && registriesJson(components.registries.options)),
     Debug: options.logLevel === "debug",
     NEventsListener: components.engine.events.listeners,
     SystemTime: isoTime(clock.now()),

@@ -1,0 +1,60 @@
+// What viewers see of a container's settings.
+
+import type {
+  ContainerSpec,
+  FileReference,
+  HealthConfig,
+  LocalImage,
+  LogConfig,
+  Mount,
+  MountedImage,
+  Ulimit,
+} from "../../../proto/gen/specs.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { type Mask, each, hiddenList, hiddenValues, maskOf } from "./mask.ts";
+
+const HEALTH_KINDS: readonly string[] = ["NONE", "CMD", "CMD-SHELL"];
+
+export const logConfig: Mask<LogConfig> = maskOf<LogConfig>()(["driver"], { options: hiddenValues });
+
+const localImage = maskOf<LocalImage>()(["node", "createdAtMs"], {});
+
+const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode"], {}));
+
+const mount = maskOf<Mount>()(
+  [
+    ...(["type", "source", "target", "readOnly", "tmpfsSizeBytes", "tmpfsMode", "tmpfsOptions"] as const),
+    ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
+    ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath"] as const),
+  ],
+  { volumeOptions: hiddenValues, image: maskOf<MountedImage>()(["subpath", "digest"], { local: localImage }) },
+);
+
+const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries", "startPeriodMs", "startIntervalMs"], {
+  test: (test) => {
+    const [kind = "", ...words] = test;
+    return HEALTH_KINDS.includes(kind) ? [kind, ...hiddenList(words)] : hiddenList(test);
+  },
+});
+
+export const containerSpec: Mask<ContainerSpec> = maskOf<ContainerSpec>()(
+  [
+    ...(["image", "imageDigest", "labels", "hostname", "dir", "user", "groups", "tty", "readOnly", "init"] as const),
+    ...(["stopSignal", "stopGraceMs", "hosts", "dnsServers", "dnsSearch", "dnsOptions", "logDriver"] as const),
+    ...(["capabilityAdd", "capabilityDrop", "sysctls", "noNewPrivileges", "oomScoreAdj", "privileged"] as const),
+    ...(["devices", "shmBytes", "pidMode", "ipcMode", "seccomp"] as const),
+  ],
+  {
+    command: hiddenList,
+    args: hiddenList,
+    env: each((variable) => variable.replace(/=.*/s, `=${HIDDEN}`)),
+    logOptions: hiddenValues,
+    logConfig,
+    healthcheck,
+    mounts: each(mount),
+    ulimits: each(maskOf<Ulimit>()(["name", "soft", "hard"], {})),
+    localImage,
+    secrets: files,
+    configs: files,
+  },
+);

@@ -1,0 +1,54 @@
+// What viewers and deployers get of events. It works on finished events, because old ones come from Redis. Types and
+// attributes that are not listed here are for admins.
+
+import type { ClusterEvent } from "../../../proto/gen/events.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { progressText, taskError } from "./text.ts";
+
+type Event = Pick<ClusterEvent, "type" | "action" | "attributes"> & { readonly scope?: "local" | "swarm" };
+
+const words = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
+
+const CLUSTER_TYPES = words(`cluster leader node network secret config version volume_copy service revision update task
+  stack step`);
+
+/** Each may also appear with ".id", ".old" or ".new". */
+const CLUSTER_ATTRIBUTES = words(`name by changed stack service node secret config term number version image replicas
+  state desiredstate updatestate health cause restarts exitCode signal oomKilled availability role desiredrole disk home
+  kind operation`);
+
+/** A container's other attributes are labels, which include those of its image. */
+const CONTAINER_ATTRIBUTES = words(`name by node image exitCode signal execID execDuration ${STACK_LABEL}
+  com.docker.swarm.node.id com.docker.swarm.service.id com.docker.swarm.service.name com.docker.swarm.task.id
+  com.docker.swarm.task.name`);
+
+/** Returns undefined if the event is for admins. Apply filters to the result, or they would reveal hidden values. */
+export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E | undefined {
+  const { action, attributes, scope, type } = event;
+  if (type === "container") {
+    if (attributes["com.docker.swarm.task.id"] === undefined) return undefined;
+    const shown = action.startsWith("health_status") ? action : action.replace(/: .*/s, `: ${HIDDEN}`);
+    return { ...event, action: shown, attributes: only(attributes, (key) => CONTAINER_ATTRIBUTES.has(key)) };
+  }
+  if (scope !== "swarm" || !CLUSTER_TYPES.has(type)) return undefined;
+  if (ownsStack(user, attributes[type === "stack" ? "name" : "stack"])) return event;
+  const shown = only(attributes, (key) => CLUSTER_ATTRIBUTES.has(key.replace(/\.(id|old|new)$/, "")));
+  const { reason } = attributes;
+  return { ...event, attributes: reason === undefined ? shown : { ...shown, reason: visibleReason(event, reason) } };
+}
+
+function visibleReason({ action, type }: Event, reason: string): string {
+  // Managers write these from names alone.
+  if (type === "node" || action === "volume_warning") return reason;
+  if (type !== "task") return progressText(reason);
+  const state = Object.values(TaskState).find((each) => taskStateName(each) === action);
+  return taskError(reason, state === undefined ? undefined : { state, message: "" });
+}
+
+function only(attributes: Event["attributes"], isShown: (key: string) => boolean): Event["attributes"] {
+  return Object.fromEntries(Object.entries(attributes).filter(([key]) => isShown(key)));
+}

@@ -1,0 +1,70 @@
+// What viewers see of the stored objects other than services and tasks.
+
+import type * as Objects from "../../../proto/gen/objects.ts";
+import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
+import type { VolumeCopy } from "../../../proto/gen/volumes.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { type Mask, maskOf } from "./mask.ts";
+import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
+import { progressText } from "./text.ts";
+
+export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
+
+export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel"], {
+  meta,
+  spec: clusterSpec,
+  rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest"], {
+    caKeyPem: () => new Uint8Array(0),
+    joinTokenWorker: () => HIDDEN,
+    joinTokenManager: () => HIDDEN,
+  }),
+  restore: maskOf<Objects.RestoreHold>()(
+    ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
+    {},
+  ),
+});
+
+export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.NodeDescription>()(
+  ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown"],
+  { platform, resources, dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}) },
+);
+
+export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(["id", "role", "certExpiresAtMs", "ingressAddresses"], {
+  meta,
+  spec: nodeSpec,
+  description: nodeDescription,
+  status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),
+  managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
+});
+
+export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu"], {
+  meta,
+  spec: networkSpec,
+  ipam,
+});
+
+export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
+  ["id", "current", "newest", "toUpdate", "author"],
+  { meta, spec: fileSpec },
+);
+
+export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
+  ["id", "name", "nodeId", "hostname", "homeOf", "hasData", "stale", "shared", "reported", "missing"],
+  { meta },
+);
+
+export const deployment: Mask<Deployment> = maskOf<Deployment>()(
+  [
+    ...(["id", "stack", "number", "requestId", "author", "isRemoval", "state", "timeoutMs", "deadlineAtMs"] as const),
+    ...(["noRollback", "failedTaskId"] as const),
+  ],
+  { meta, reason: progressText },
+);
+
+export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
+  [
+    ...(["id", "deploymentId", "position", "kind", "action", "name", "objectId", "after", "state"] as const),
+    ...(["runningBefore", "specVersion", "versionBefore", "labelsBefore"] as const),
+  ],
+  { meta, message: progressText, network: networkSpec, file: fileSpec, service: serviceSpec, specBefore: serviceSpec },
+);

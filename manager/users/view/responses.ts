@@ -1,0 +1,129 @@
+// What viewers and deployers get in the responses of the cluster API, now or from history.
+
+import { defined } from "../../../proto/base/assert.ts";
+import type * as Control from "../../../proto/gen/control.ts";
+import type { Figures, StatsMessage, Usage } from "../../../proto/gen/figures.ts";
+import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
+import { type Service, Task } from "../../../proto/gen/objects.ts";
+import type { DeploymentProgress } from "../../../proto/gen/stacks.ts";
+import type { ClusterVolume, ListClusterVolumesResponse } from "../../../proto/gen/volumes.ts";
+import { normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { reasonFor } from "../../control/why/reason.ts";
+import { reasonOf } from "../../control/why/why.ts";
+import type { Kind } from "../../store/kinds.ts";
+import { type Mask, each, maskOf } from "./mask.ts";
+import { file, network, node } from "./objects.ts";
+import { withoutCause } from "./text.ts";
+import { type Reader, owns, visibleObject } from "./visible.ts";
+
+type Method = keyof Control.ControlService;
+type Response<M extends Method> = ReturnType<Control.ControlService[M]["responseDeserialize"]>;
+
+/** Every method with the permission "view" needs a row, or it is denied. */
+export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Response<M>> } = {
+  getCluster: (reader) => visible("cluster", reader),
+  getNode: () => node,
+  listNodes: () =>
+    maskOf<Control.ListNodesResponse>()(["warnings"], {
+      nodes: each(node),
+      programPorts: each(maskOf<Control.ProgramPort>()(["serviceId", "serviceName", "port", "nodes"], {})),
+    }),
+  listClusterVolumes: () =>
+    maskOf<ListClusterVolumesResponse>()([], {
+      volumes: each(
+        maskOf<ClusterVolume>()(["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status"], {}),
+      ),
+      warnings: each(withoutCause),
+    }),
+  listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
+  getNetwork: (reader) =>
+    maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings"], {
+      network,
+      services: each(visible("service", reader)),
+      tasks: each(maskOf<Control.NetworkTask>()(["id", "name", "serviceId", "nodeId", "addresses"], {})),
+      use: each(maskOf<Control.SubnetUse>()(["subnet", "total", "used"], {})),
+    }),
+  getService: (reader) => visible("service", reader),
+  steerUpdate: (reader) => visible("service", reader),
+  updateService: (reader) =>
+    maskOf<Control.UpdateServiceResponse>()(["warnings"], { service: visible("service", reader) }),
+  listServices: (reader) =>
+    maskOf<Control.ListServicesResponse>()([], {
+      services: each(
+        maskOf<Control.ServiceWithCounts>()(["runningTasks", "desiredTasks", "completedTasks"], {
+          service: visible("service", reader),
+        }),
+      ),
+    }),
+  listRevisions: (reader) =>
+    maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
+  watchDeployment: (reader) =>
+    maskOf<DeploymentProgress>()([], {
+      steps: each(visible("deploymentStep", reader)),
+      deployment: visible("deployment", reader),
+    }),
+  getTask: (reader) => visible("task", reader),
+  listTasks: (reader) => maskOf<Control.ListTasksResponse>()([], { tasks: each(visible("task", reader)) }),
+  why,
+  stats: () => stats,
+  getFile: fileDetails,
+  listFiles: (reader) => maskOf<ListFilesResponse>()([], { files: each(fileDetails(reader)) }),
+  watch: (reader) =>
+    maskOf<Control.WatchMessage>()(["version"], {
+      changes: (changes) =>
+        changes.flatMap(({ action, object }) => {
+          const value = object && visibleObject(object.$case, object.value, reader);
+          return value === undefined ? [] : [{ action, object: { ...object, value } as typeof object }];
+        }),
+    }),
+};
+
+function visible<T>(kind: Kind, reader: Reader): Mask<T> {
+  return (object) => defined(visibleObject(kind, object, reader), `the mask of a ${kind}`);
+}
+
+function fileDetails({ user }: Reader): Mask<FileDetails> {
+  return maskOf<FileDetails>()(["isEmpty"], {
+    file,
+    data: (data, details) => (data.length === 0 || owns(user, details.file?.spec?.labels) ? data : Buffer.from(HIDDEN)),
+    versions: each(maskOf<VersionUse>()(["number", "createdAtMs", "services"], {})),
+  });
+}
+
+/** Reasons quote errors, so they are derived again from the masked objects. */
+function why(reader: Reader): Mask<Control.WhyResponse> {
+  const { nowMs, view } = reader;
+  const task = visible<Task>("task", reader);
+  const whyTask = maskOf<Control.WhyTask>()(["remedies", "hostname"], {
+    task,
+    history: each(task),
+    verdicts: each(maskOf<Control.NodeVerdict>()(["nodeId", "hostname", "accepted", "refusals"], {})),
+    reason: (reason, answer) => {
+      const shown = normalizeTask(task(answer.task ?? Task.create()));
+      return shown.status.state < TaskState.ASSIGNED ? reason : reasonFor(view, shown, nowMs);
+    },
+  });
+  return maskOf<Control.WhyResponse>()([], {
+    tasks: each(whyTask),
+    reason: (reason, { tasks }) => {
+      const service = view.services.get(tasks[0]?.task?.serviceId ?? "");
+      if (reason === "" || service === undefined) return withoutCause(reason);
+      return reasonOf(normalizeService(visible<Service>("service", reader)(service)));
+    },
+  });
+}
+
+const usage = maskOf<Usage>()(
+  [
+    ...(["name", "tasks", "cpus", "cpusTotal", "memoryBytes", "memoryLimitBytes", "received", "sent"] as const),
+    ...(["read", "written", "connections", "diskUsedBytes", "diskBytes"] as const),
+  ],
+  {},
+);
+
+const stats = maskOf<StatsMessage>()(["nodeId", "nodeName", "oldestMs", "services", "unknownServices"], {
+  figures: each(maskOf<Figures>()(["atMs", "count"], { node: usage, services: each(usage), tasks: each(usage) })),
+  warning: withoutCause,
+});

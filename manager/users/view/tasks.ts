@@ -1,0 +1,66 @@
+// What viewers see of services and tasks.
+
+import type { VirtualAddress } from "../../../proto/gen/networks.ts";
+import type * as Objects from "../../../proto/gen/objects.ts";
+import { isPulling } from "../../../proto/model/task/pulling.ts";
+import { logConfig } from "./container.ts";
+import { type Mask, each, maskOf } from "./mask.ts";
+import { meta } from "./objects.ts";
+import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
+import { progressText, taskError, withoutCause } from "./text.ts";
+
+export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
+  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs"],
+  {
+    meta,
+    spec: serviceSpec,
+    previousSpec: serviceSpec,
+    workingSpec: serviceSpec,
+    updateStatus: maskOf<Objects.UpdateStatus>()(
+      ["state", "startedAtMs", "completedAtMs", "failedSlots", "forgivenSlots", "canary"],
+      { message: progressText, reason: progressText },
+    ),
+    jobStatus: maskOf<Objects.JobStatus>()(
+      ["iteration", "startedAtMs", "nextRunAtMs", "skipped", "message", "specVersion", "forceUpdate", "halted"],
+      {},
+    ),
+    endpoint: maskOf<Objects.Endpoint>()([], {
+      virtualAddresses: each(maskOf<VirtualAddress>()(["networkId", "address"], {})),
+      ports,
+    }),
+  },
+);
+
+export const revision: Mask<Objects.Revision> = maskOf<Objects.Revision>()(
+  ["id", "serviceId", "number", "author", "action"],
+  { meta, spec: serviceSpec },
+);
+
+const status = maskOf<Objects.TaskStatus>()(["state", "atMs"], {
+  message: (message, whole) => (isPulling(whole) ? message : withoutCause(message)),
+  error: taskError,
+  container: maskOf<Objects.ContainerStatus>()(
+    ["containerId", "pid", "exitCode", "signal", "oomKilled", "addresses", "health"],
+    {},
+  ),
+  ports,
+});
+
+export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
+  [
+    ...(["id", "specVersion", "serviceId", "serviceName", "serviceLabels", "slot", "nodeId", "desiredState"] as const),
+    ...(["notBeforeMs", "generation", "restarts", "restartedAtMs", "quickFailures", "replaces", "cause"] as const),
+    ...(["jobIteration", "runningAtMs", "endedAtMs"] as const),
+  ],
+  {
+    meta,
+    spec: taskSpec,
+    status,
+    ports,
+    generic: genericResources,
+    networks: each(maskOf<Objects.NetworkAttachment>()(["networkId", "addresses"], {})),
+    kept: maskOf<Objects.KeptTask>()(["createdAtMs"], { service: () => undefined, networks: () => [] }),
+    volumes: maskOf<Objects.TaskVolumes>()(["required", "warning", "movesHome"], {}),
+    defaultLog: logConfig,
+  },
+);
