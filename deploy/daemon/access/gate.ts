@@ -10,7 +10,6 @@ import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../proto/rpc/methods.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { auditedExec } from "./audit/task-exec.ts";
-import { asAuthor } from "./authors.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
@@ -33,9 +32,9 @@ export class Gate {
       const permission = LOCAL_PERMISSIONS[call.name];
       const context = await this.authorize(call.context, permission, rpcName(call.name));
       const user = limitedUser(context);
+      if (user === undefined) return invoke(deps.local, { ...call, context });
       const restrict = permission === "deploy" ? restrictLocalImages : restrictLocalReads;
-      const handlers = user === undefined ? deps.local : restrict(deps, user);
-      return asAuthor(context.caller, () => invoke(handlers, { ...call, context }));
+      return invoke(restrict(deps, user), { ...call, context });
     });
   }
 

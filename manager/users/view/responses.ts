@@ -24,6 +24,8 @@ type Response<M extends Method> = ReturnType<Control.ControlService[M]["response
 /** Every method with the permission "view" needs a row, or it is denied. */
 export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Response<M>> } = {
   getCluster: (reader) => visible("cluster", reader),
+  // The caller's own record.
+  getCurrentUser: () => (user) => user,
   getNode: () => node,
   listNodes: () =>
     maskOf<Control.ListNodesResponse>()(["warnings"], {

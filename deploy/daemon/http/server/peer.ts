@@ -1,5 +1,6 @@
 // The client of one connection to the Docker API. It is determined when the connection is accepted, never by a request.
 
+import { userAuthor } from "../../../../proto/model/users/user.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
 
 /** The callers that may use the Docker API. */
@@ -18,5 +19,5 @@ export interface Peer {
 
 /** The name under which the node's events record a caller. */
 export function eventAuthor(caller: ApiCaller): string {
-  return caller.kind === "user" ? `${caller.name} (user)` : (caller.user ?? "root");
+  return caller.kind === "user" ? userAuthor(caller.name) : (caller.user ?? "root");
 }
