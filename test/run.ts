@@ -78,7 +78,8 @@ async function run(job: Job, isConcurrent: boolean): Promise<Result> {
   const start = job.part.lane === "background" ? spawnAtLowestPriority : spawn;
   const child = start(join(BIN, program), args, {
     cwd: ROOT,
-    env: { ...process.env, ...job.env },
+    // No test may reach the developer's current context.
+    env: { ...process.env, TSSWARM_CONTEXT: "default", ...job.env },
     stdio: isConcurrent ? "pipe" : "inherit",
   });
   const output: Buffer[] = [];

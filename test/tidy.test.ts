@@ -336,7 +336,7 @@ test("pure layers use no clock, randomness or async code", () => {
 test("only the CLI's client connects to the daemon", () => {
   const client = /^deploy\/cli\/client\//;
   const transport =
-    /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/client\/(grpc|transports|http|open-http|hijacked)\.ts)$/;
+    /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/client\/(grpc|transports|http|open-http|hijacked|remote\/.*)\.ts)$/;
   const found = problems(({ imports, path, text }) => {
     if (!path.startsWith("deploy/cli/") || client.test(path)) return [];
     const routes = text.match(/["`](GET|HEAD|POST|PUT|DELETE) [/$][^"`]*/g) ?? [];

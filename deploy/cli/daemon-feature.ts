@@ -1,4 +1,4 @@
-// Checks that the local daemon knows a setting, because an older one would drop it without an error.
+// Checks that the daemon knows a setting, because an older one would drop it without an error.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";

@@ -9,6 +9,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Run a service", "tsswarm service create --name web --replicas 3 -p 8080:80 nginx"],
     ["List the service's tasks", "tsswarm service ps web"],
   ],
+  "context create": [
+    ["Reach a manager through ssh", "tsswarm context create prod --docker host=ssh://root@192.0.2.10"],
+  ],
+  "context import": [["Save the output of 'tsswarm user create'", "tsswarm context import prod ci.context"]],
+  "context export": [["Give docker the same credentials", "tsswarm context export --docker prod"]],
   "swarm init": [
     ["Create a cluster", "tsswarm swarm init"],
     ["Choose the address that other nodes connect to", "tsswarm swarm init --advertise-addr 192.0.2.10"],

@@ -2,24 +2,19 @@
 
 import { CommanderError } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { openClient } from "./client/open.ts";
-import { type Context, failureText } from "./context.ts";
+import { COMPLETE, type OpenClient, type Target, openClient } from "./client/open.ts";
+import { type Context, failureText, warn } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
 import { helpText, terminalWidth } from "./help.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "./program.ts";
 import { checkArgumentEncoding } from "./text.ts";
-import { UsageError } from "./usage.ts";
+import { UsageError, pathOf } from "./usage.ts";
 
-/** The hidden command that shell completion scripts call. */
-const COMPLETE = "__complete";
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
 
 /** Creates this process's context. The daemon connection opens on first use. */
-function openContext(
-  host: string | undefined,
-  signal: AbortSignal,
-): { readonly context: Context; readonly close: () => void } {
-  const { client, close } = openClient({ host, env: process.env }, signal);
+function openContext(target: Target, signal: AbortSignal): Omit<OpenClient, "client"> & { readonly context: Context } {
+  const { client, ...control } = openClient(target, signal, (text) => warn(context, text));
   const context: Context = {
     ...client,
     signal,
@@ -38,7 +33,23 @@ function openContext(
       process.exitCode = code;
     },
   };
-  return { context, close };
+  return { context, ...control };
+}
+
+/** `flags` are the global flags, each "--name=value" or "--switch". */
+function targetOf(flags: readonly string[]): Target {
+  const value = (name: string): string | undefined =>
+    flags.findLast((flag) => flag.startsWith(`--${name}=`))?.slice(`--${name}=`.length);
+  return {
+    host: value("host"),
+    context: value("context"),
+    node: value("node"),
+    tlsverify: flags.includes("--tlsverify") || undefined,
+    tlscacert: value("tlscacert"),
+    tlscert: value("tlscert"),
+    tlskey: value("tlskey"),
+    env: process.env,
+  };
 }
 
 function report(error: unknown): number {
@@ -58,15 +69,20 @@ function withoutHelpWord(words: readonly string[]): readonly string[] {
   return words[0] === "help" ? [...words.slice(1), "--help"] : words;
 }
 
+/** The words before the one being completed, without a global flag whose value that one is. */
+function typedWords(words: readonly string[]): readonly string[] {
+  return words.slice(1, words.at(-2)?.startsWith("-") === true && !words.at(-2)?.includes("=") ? -2 : -1);
+}
+
 async function run(words: readonly string[], signal: AbortSignal): Promise<void> {
   checkArgumentEncoding(words);
   const program = createProgram();
   const isTyping = words[0] === COMPLETE;
-  const { flags, args } = readFlags(program, isTyping ? words.slice(1, -1) : words);
-  const host = flags.findLast((flag) => flag.startsWith("--host="))?.slice("--host=".length);
-  const { context, close } = openContext(host, signal);
+  const { flags, args } = readFlags(program, isTyping ? typedWords(words) : words);
+  const { context, prepare, close } = openContext(targetOf(flags), signal);
   try {
     if (isTyping) {
+      await prepare(COMPLETE);
       const { printSuggestions } = await import("./completion/completion.ts");
       await printSuggestions({ program, nouns: TOP_LEVEL_COMMANDS }, words.slice(1), context);
       return;
@@ -75,8 +91,12 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
     const command = program.commands.find((each) => each.name() === noun?.name);
     if (noun !== undefined && command !== undefined) (await noun.load())(command, context);
     const line = readCommandLine(program, words);
-    if (line.wantsHelp) process.stdout.write(helpText(line.command, terminalWidth(process.stdout)));
-    else await program.parseAsync(line.argv, { from: "user" });
+    if (line.wantsHelp) {
+      process.stdout.write(helpText(line.command, terminalWidth(process.stdout)));
+      return;
+    }
+    await prepare(pathOf(line.command).replace(/^tsswarm /, ""));
+    await program.parseAsync(line.argv, { from: "user" });
   } finally {
     close();
   }

@@ -81,6 +81,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     description: "Manage builds",
     load: async () => (await import("./build/builder.ts")).addBuilder,
   },
+  {
+    name: "context",
+    group: MANAGEMENT,
+    description: "Manage connections to remote clusters",
+    load: async () => (await import("./contexts/context.ts")).addContext,
+  },
   ...SHORT_FORMS,
   {
     name: "login",
@@ -154,7 +160,13 @@ export function createProgram(): Command {
   program
     .description("Run containers on a cluster of hosts")
     .version(`tsswarm version ${VERSION}`, "-v, --version", "Print version information and quit")
-    .option("-H, --host <string>", "Daemon socket to connect to (unix:///run/tsswarm/tsswarmd.sock)")
+    .option("-H, --host <string>", "Daemon to connect to: unix:///PATH, ssh://USER@HOST or tcp://HOST:PORT")
+    .option("-c, --context <context>", "Context to connect with (overrides TSSWARM_HOST and the current context)")
+    .option("--node <node>", "Send the command to this node, through a manager")
+    .option("--tlsverify", "Use TLS and verify the remote")
+    .option("--tlscacert <string>", "Trust certs signed only by this CA (default ~/.docker/ca.pem)")
+    .option("--tlscert <string>", "Path to TLS certificate file (default ~/.docker/cert.pem)")
+    .option("--tlskey <string>", "Path to TLS key file (default ~/.docker/key.pem)")
     .enablePositionalOptions()
     .helpOption(false)
     .helpCommand(false)

@@ -21,11 +21,20 @@ export interface ClientCall<Request, Response> extends Messages<Response, Reques
   finish(): Promise<void>;
 }
 
+/** Creates the errors that calls throw. */
+export interface Failures {
+  readonly broken: (why: string) => Error;
+  /** Returns undefined if the call succeeded. */
+  readonly failureOf: (trailers: IncomingHttpHeaders) => Error | undefined;
+}
+
 export class GrpcClient {
+  readonly #failures: Failures;
   readonly #session: ClientHttp2Session;
   readonly closed: Promise<void>;
 
-  constructor(socket: Duplex) {
+  constructor(socket: Duplex, failures: Failures = { broken, failureOf }) {
+    this.#failures = failures;
     const session = connect("http://localhost", { ...HTTP2_OPTIONS, createConnection: () => socket });
     // Each call reports the error itself.
     session.on("error", () => undefined);
@@ -52,7 +61,8 @@ export class GrpcClient {
 
   open<A, B>(method: Method<A, B>, { signal, metadata = {} }: CallOptions): ClientCall<A, B> {
     signal.throwIfAborted();
-    if (this.#session.closed || this.#session.destroyed) throw broken("it was closed");
+    const failures = this.#failures;
+    if (this.#session.closed || this.#session.destroyed) throw failures.broken("it was closed");
     const headers = { ":method": "POST", ":path": method.path, "content-type": "application/grpc", te: "trailers" };
     // Cancel through a signal: closing the stream would first end the requests normally, as if they were complete.
     const cancel = new AbortController();
@@ -69,9 +79,9 @@ export class GrpcClient {
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof GrpcError) throw error;
-        if ((trailers["grpc-status"] ?? "0") === "0") throw broken(errorText(error));
+        if ((trailers["grpc-status"] ?? "0") === "0") throw failures.broken(errorText(error));
       }
-      const failure = failureOf(trailers);
+      const failure = failures.failureOf(trailers);
       if (failure !== undefined) throw failure;
     }
     const messages = messageStream(stream, responses(), method.request);

@@ -9,7 +9,7 @@ import { END_OF_INPUT, requestEncoder } from "./request-stream.ts";
 import type { CallOptions, Client, Method, Service } from "./methods.ts";
 import { fromWire } from "./status.ts";
 
-const UNARY_TIMEOUT_MS = 60_000;
+export const UNARY_TIMEOUT_MS = 60_000;
 
 /** The client has no resources of its own: close the channel instead. */
 export function createClient<S extends Service>(service: S, channel: RpcChannel): Client<S> {

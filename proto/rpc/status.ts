@@ -1,6 +1,8 @@
 // Converts SwarmErrors to and from gRPC statuses. A trailer carries the exact code, so that both ends throw the same
 // error.
 
+import type { IncomingHttpHeaders } from "node:http2";
+import { unescape } from "node:querystring";
 import { Metadata, status } from "@grpc/grpc-js";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
 import { describeConnectionError } from "./connection-error.ts";
@@ -46,6 +48,14 @@ export function toWire(error: unknown): WireError {
 /** Whether the call failed because the server's release does not implement it. */
 export function isUnimplemented(error: unknown): boolean {
   return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === status.UNIMPLEMENTED;
+}
+
+/** Reads the trailers of a call that did not use the gRPC library. Returns undefined if it succeeded. */
+export function statusFromHeaders(trailers: IncomingHttpHeaders, peer: string): SwarmError | undefined {
+  const { "grpc-status": code, "grpc-message": message = "" } = trailers;
+  if (code === "0") return undefined;
+  const metadata = Metadata.fromHttp2Headers(trailers);
+  return fromWire({ code: Number(code), details: unescape(String(message)), metadata }, peer);
 }
 
 /** Converts a call's failure to a SwarmError. `peer` names the server in connection errors. */

@@ -1,6 +1,6 @@
 // Calls for image builds and the build cache.
 
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { BuildCacheRecord, Responses } from "../../docker/json/responses.ts";
 import type { HttpTransport } from "./http.ts";
@@ -14,12 +14,12 @@ export class BuildClient {
   }
 
   /** Opens a connection that carries BuildKit's control API. */
-  openControl(): Promise<Socket> {
+  openControl(): Promise<Duplex> {
     return this.#http.hijack("POST /grpc", {}, { Upgrade: "h2c" });
   }
 
   /** Opens a connection on which the daemon calls back for files, secrets and credentials. */
-  openSession({ id, sharedKey }: { readonly id: string; readonly sharedKey: string }): Promise<Socket> {
+  openSession({ id, sharedKey }: { readonly id: string; readonly sharedKey: string }): Promise<Duplex> {
     const headers = { "X-Docker-Expose-Session-Uuid": id, "X-Docker-Expose-Session-Sharedkey": sharedKey };
     return this.#http.hijack("POST /session", {}, { Upgrade: "h2c", ...headers });
   }

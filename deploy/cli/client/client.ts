@@ -1,13 +1,13 @@
 // The typed client of a daemon. Commands call its methods, and it alone decides whether a call uses gRPC or HTTP. Each part is loaded on
 // first use, so that a command pays only for what it calls.
 
-import type { Socket } from "node:net";
 import type { DaemonArguments } from "../../../proto/base/daemon-arguments.ts";
 import type { BuildClient } from "./builds.ts";
 import type { ContainerClient } from "./containers.ts";
+import type { Hijacked } from "./hijacked.ts";
 import type { NetworkClient } from "./networks.ts";
 import type { SystemClient } from "./system.ts";
-import type { Transports } from "./transports.ts";
+import { type Transports, isRemote } from "./transports.ts";
 
 export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly containers: () => Promise<ContainerClient>;
@@ -15,8 +15,9 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly builds: () => Promise<BuildClient>;
   readonly system: () => Promise<SystemClient>;
   /** Opens a raw connection to Docker's API. */
-  readonly dial: () => Promise<Socket>;
-  /** How the daemon was last started. Undefined if it has not run since the host booted. */
+  readonly dial: () => Promise<Hijacked>;
+  readonly isRemote: () => Promise<boolean>;
+  /** How the daemon was last started. Undefined if it is remote or has not run since the host booted. */
   readonly daemonArguments: () => Promise<DaemonArguments | undefined>;
 }
 
@@ -29,8 +30,12 @@ export function createDaemonClient(transports: Transports): DaemonClient {
     networks: async () => new (await import("./networks.ts")).NetworkClient(transports),
     builds: async () => new (await import("./builds.ts")).BuildClient(await http()),
     system: async () => new (await import("./system.ts")).SystemClient(transports),
-    dial: async () => (await http()).dial(),
-    daemonArguments: async () =>
-      socketPath && (await import("../../../proto/base/daemon-arguments.ts")).readDaemonArguments(socketPath()),
+    dial: async () => (await import("./hijacked.ts")).hijacked(await (await http()).dial()),
+    isRemote: () => isRemote(transports),
+    daemonArguments: async () => {
+      const path = await socketPath?.();
+      if (path === undefined) return undefined;
+      return (await import("../../../proto/base/daemon-arguments.ts")).readDaemonArguments(path);
+    },
   };
 }

@@ -3,8 +3,12 @@
 import { type ErrorCode, SwarmError, errorText } from "../../../proto/base/errors.ts";
 
 /** An error that the daemon reported. The CLI prints it after "Error response from daemon: ". */
-export function daemonError(code: ErrorCode, message: string): SwarmError {
-  return new SwarmError(code, message, { details: { from: "daemon" } });
+export function daemonError(
+  code: ErrorCode,
+  message: string,
+  details: Readonly<Record<string, string>> = {},
+): SwarmError {
+  return new SwarmError(code, message, { details: { ...details, from: "daemon" } });
 }
 
 export function cannotConnect(path: string, cause: unknown): SwarmError {

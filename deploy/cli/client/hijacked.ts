@@ -2,8 +2,7 @@
 // closes the connection, so writes fail and reads end with a reset. Neither may lose output that a slow reader has not
 // consumed yet.
 
-import type { Socket } from "node:net";
-import type { Writable } from "node:stream";
+import type { Duplex, Writable } from "node:stream";
 
 export interface Hijacked {
   /** Destroying it closes the connection. */
@@ -12,7 +11,7 @@ export interface Hijacked {
   readonly output: AsyncIterable<Buffer>;
 }
 
-export function hijacked(socket: Socket): Hijacked {
+export function hijacked(socket: Duplex): Hijacked {
   // After a failed write, Node closes the socket and discards the unread data in the kernel. So a failed write is never
   // completed.
   const write = socket._write.bind(socket);
@@ -26,7 +25,7 @@ export function hijacked(socket: Socket): Hijacked {
   return { input: socket, output: untilClosed(socket) };
 }
 
-async function* untilClosed(socket: Socket): AsyncGenerator<Buffer> {
+async function* untilClosed(socket: Duplex): AsyncGenerator<Buffer> {
   try {
     yield* socket;
   } catch (error) {

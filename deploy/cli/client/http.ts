@@ -1,15 +1,17 @@
-// Sends requests to Docker's HTTP API on the daemon's Unix socket. Error responses are thrown as daemon errors.
+// Sends requests to Docker's HTTP API on the daemon's Unix socket or over a remote link. Error responses are thrown as daemon errors.
 
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
-import { type Socket, connect } from "node:net";
+import { connect } from "node:net";
+import type { Duplex } from "node:stream";
 import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { aborted } from "../../../proto/base/abort.ts";
+import { abortable, aborted } from "../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { Responses } from "../../docker/json/responses.ts";
 import { cannotConnect, daemonError } from "../client/errors.ts";
+import type { Link } from "./remote/link.ts";
 
 /** A route as the daemon declares it, such as "GET /containers/{ref}/json". */
 export type Route = `${"GET" | "HEAD" | "POST" | "PUT" | "DELETE"} /${string}`;
@@ -26,15 +28,15 @@ export interface Call {
 
 const VERSION = "/v1.51";
 const FINISH_MS = 10_000;
-const CODES: Readonly<Record<number, ErrorCode>> = { 400: "InvalidArgument", 404: "NotFound" };
+const CODES: Readonly<Record<number, ErrorCode>> = { 400: "InvalidArgument", 401: "Unauthenticated", 404: "NotFound" };
 
 export class HttpTransport {
-  readonly #socketPath: string;
+  readonly #daemon: string | Link;
   readonly #signal: AbortSignal;
 
-  /** All calls are canceled when `signal` aborts. */
-  constructor(socketPath: string, signal: AbortSignal) {
-    this.#socketPath = socketPath;
+  /** `daemon` is a socket's path or a link. All calls are canceled when `signal` aborts. */
+  constructor(daemon: string | Link, signal: AbortSignal) {
+    this.#daemon = daemon;
     this.#signal = signal;
   }
 
@@ -42,7 +44,7 @@ export class HttpTransport {
   patient(): HttpTransport {
     const late = new AbortController();
     void aborted(this.#signal).then(() => setTimeout(() => late.abort(this.#signal.reason), FINISH_MS).unref());
-    return new HttpTransport(this.#socketPath, late.signal);
+    return new HttpTransport(this.#daemon, late.signal);
   }
 
   /** Returns the response's JSON. */
@@ -72,11 +74,13 @@ export class HttpTransport {
 
   async header(route: Route, call: Call & { readonly name: string }): Promise<string> {
     const response = await this.#responseTo(this.#request(route, call, {}));
-    return String(response.resume().headers[call.name] ?? "");
+    // A link can reuse the connection once the response has ended.
+    await text(this.#piecesOf(response));
+    return String(response.headers[call.name] ?? "");
   }
 
   /** Upgrades the connection and returns the raw socket. */
-  async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
+  async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Duplex> {
     const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
     const { socket } = await this.#responseTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
@@ -84,8 +88,9 @@ export class HttpTransport {
   }
 
   /** Returns a connection on which nothing has been sent. */
-  async dial(): Promise<Socket> {
-    const socket = connect({ path: this.#socketPath, signal: this.#signal });
+  async dial(): Promise<Duplex> {
+    if (typeof this.#daemon !== "string") return abortable(this.#daemon.dial(), this.#signal);
+    const socket = connect({ path: this.#daemon, signal: this.#signal });
     await once(socket, "connect").catch((error: unknown) => {
       throw this.#clientError(error);
     });
@@ -102,12 +107,11 @@ export class HttpTransport {
     for (const [key, value] of Object.entries(query))
       for (const each of value === undefined || value === false ? [] : [value].flat()) search.append(key, String(each));
     const sent = request({
-      socketPath: this.#socketPath,
+      ...(typeof this.#daemon === "string" ? { socketPath: this.#daemon, agent: false } : { agent: this.#daemon }),
       method,
       path: `${VERSION}${path}${search.size === 0 ? "" : `?${search.toString()}`}`,
       headers: { "Content-Type": archive === undefined ? "application/json" : "application/x-tar", ...headers },
       signal: this.#signal,
-      agent: false,
     });
     if (archive === undefined) sent.end(JSON.stringify(body));
     else
@@ -119,19 +123,21 @@ export class HttpTransport {
   }
 
   async #responseTo(sent: ClientRequest): Promise<IncomingMessage> {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const responded = new Promise<IncomingMessage>((resolve, reject) => {
       sent.on("response", resolve);
-      sent.on("upgrade", (upgraded: IncomingMessage, socket: Socket, head: Buffer) => {
+      sent.on("upgrade", (upgraded: IncomingMessage, socket: Duplex, head: Buffer) => {
         socket.unshift(head);
         resolve(upgraded);
       });
       sent.on("error", (error) => reject(this.#clientError(error)));
     });
+    // A request that is still waiting for its connection does not report an abort.
+    const response = await abortable(responded, this.#signal);
     const status = response.statusCode ?? 0;
     if (status < 400) return response;
     const body = await text(this.#piecesOf(response));
     const message = body.startsWith("{") ? (JSON.parse(body) as { message: string }).message : response.statusMessage;
-    throw daemonError(CODES[status] ?? "FailedPrecondition", message ?? "");
+    throw daemonError(CODES[status] ?? "FailedPrecondition", message ?? "", { status: String(status) });
   }
 
   async *#piecesOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
@@ -145,7 +151,8 @@ export class HttpTransport {
   #clientError(error: unknown): Error {
     if (this.#signal.aborted) return this.#signal.reason as Error;
     if (isSwarmError(error)) return error;
-    if ((error as NodeJS.ErrnoException).syscall === "connect") return cannotConnect(this.#socketPath, error);
+    if (typeof this.#daemon === "string" && (error as NodeJS.ErrnoException).syscall === "connect")
+      return cannotConnect(this.#daemon, error);
     return new SwarmError("Unavailable", `the connection to the daemon was lost: ${errorText(error)}`, {
       cause: error,
     });

@@ -13,8 +13,8 @@ export interface Transports {
   readonly control: () => Promise<Client<typeof ControlService>>;
   /** Docker's API of the same daemon. */
   readonly http: () => Promise<HttpTransport>;
-  /** The path of the socket that identifies the daemon. Absent if it has none. */
-  readonly socketPath?: () => string;
+  /** The path of the socket that identifies the daemon. Undefined for a remote daemon. */
+  readonly socketPath?: () => Promise<string | undefined>;
   /** Cancels all calls. */
   readonly signal: AbortSignal;
 }
@@ -25,12 +25,17 @@ export interface DaemonStatus {
   readonly isManager: boolean;
 }
 
+export async function isRemote({ socketPath }: Transports): Promise<boolean> {
+  return socketPath !== undefined && (await socketPath()) === undefined;
+}
+
 async function ping(transports: Transports): Promise<DaemonStatus | undefined> {
   try {
     const http = await transports.http();
     return { http, isManager: (await http.header("HEAD /_ping", { name: "swarm" })) === "active/manager" };
   } catch (error) {
-    if (!isSwarmError(error, "Unavailable")) throw error;
+    // A remote daemon always has an HTTP API.
+    if (!isSwarmError(error, "Unavailable") || (await isRemote(transports))) throw error;
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-// Fetches object names from the local daemon for completion. Returns none if the daemon does not respond quickly.
+// Fetches object names from the daemon for completion. Returns none if the daemon does not respond quickly.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
@@ -10,6 +10,7 @@ import type { Context } from "../context.ts";
 
 /** Short, because the user is waiting at the prompt. */
 const TIMEOUT_MS = 1_000;
+const REMOTE_TIMEOUT_MS = 3_000;
 const NAMES_MAX = 1_000;
 
 type NameQuery = (context: Context, signal: AbortSignal) => Promise<readonly (string | undefined)[]>;
@@ -26,10 +27,8 @@ function fileNames(kind: FileKind): NameQuery {
 }
 
 const KINDS: Readonly<Record<string, NameQuery>> = {
-  container: async (context, signal) => {
-    const listing = (await context.containers()).list({ all: true });
-    return (await abortable(listing, signal)).map(ownName);
-  },
+  context: async ({ env }) => (await import("../contexts/store.ts")).contextNames(env),
+  container: async (context) => (await (await context.containers()).list({ all: true })).map(ownName),
   service: async (context, signal) => {
     const { services } = await collectPages((await context.control()).listServices(ALL, { signal }));
     return services.map(({ service }) => service?.spec?.name);
@@ -47,10 +46,8 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
     const { nodes } = await collectPages((await context.control()).listNodes(ALL, { signal }));
     return nodes.map(({ description }) => description?.hostname);
   },
-  network: async (context, signal) => {
-    const listing = (await context.networks()).list([], { clusterView: false });
-    return (await abortable(listing, signal)).map(({ Name }) => Name);
-  },
+  network: async (context) =>
+    (await (await context.networks()).list([], { clusterView: false })).map(({ Name }) => Name),
   user: async (context, signal) => {
     const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
     return users.map(({ spec }) => spec?.name);
@@ -71,9 +68,10 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
 export async function namesOf(context: Context, kind: string): Promise<readonly string[]> {
   const list = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
   if (list === undefined) return [];
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   // An error message would only disturb the user's typing.
-  const names = await list(context, signal).catch(() => []);
+  const timeoutMs = (await context.isRemote().catch(() => false)) ? REMOTE_TIMEOUT_MS : TIMEOUT_MS;
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(timeoutMs)]);
+  const names = await abortable(list(context, signal), signal).catch(() => []);
   const known = names.filter((name) => name !== undefined && name !== "") as readonly string[];
   return [...new Set(known)].sort().slice(0, NAMES_MAX);
 }

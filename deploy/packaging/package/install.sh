@@ -38,7 +38,7 @@ check_machine() {
 
 check_kernel() {
   is_fit=true
-  checks=$(NODE_DISABLE_COMPILE_CACHE=1 "$files$programs/deploy/bin/tsswarm" doctor) || is_fit=false
+  checks=$(NODE_DISABLE_COMPILE_CACHE=1 "$files$programs/deploy/bin/tsswarm" --context default doctor) || is_fit=false
   echo "$checks" | sed -n 's/^without  *egress  */WARNING: /p' >&2
   ! $is_fit || return 0
   echo "$checks" | grep '^MISSING' >&2 || true

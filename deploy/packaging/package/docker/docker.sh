@@ -19,6 +19,7 @@ while :; do
       ;;
     -H=* | --host=*) host=${1#*=} ;;
     -H*) host=${1#-H} ;;
+    -c* | --context* | context) fail "contexts" ;;
     *) break ;;
   esac
   shift
@@ -30,4 +31,6 @@ case $host in
   unix://*) set -- --host "$host" "$@" ;;
   *) fail "the daemon at $host" ;;
 esac
+# The contexts of tsswarm itself must not redirect it either.
+export TSSWARM_CONTEXT=default
 exec tsswarm "$@"

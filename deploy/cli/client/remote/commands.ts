@@ -1,0 +1,38 @@
+// The commands that cannot go to just any manager of a context.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { StoredContext } from "../../contexts/parse.ts";
+import type { Selection, Target } from "../../contexts/selection.ts";
+
+/** They change what a node is, so the user must have said which node. */
+const NAMED_NODE = /^(swarm (init|join|leave)|system (restore|shutdown))$/;
+/** They delete a node's data, so they go only to the first endpoint. */
+const NO_FAILOVER = /^((system|container|image|volume|network|builder) prune|(container|image|volume) rm|rmi?)$/;
+
+/** Returns the context with the endpoints that `command` may use. Throws FailedPrecondition if there are none. */
+export function contextFor(
+  command: string,
+  context: StoredContext,
+  { selection, target }: { readonly selection: Selection; readonly target: Target },
+): StoredContext {
+  if (command === "doctor")
+    throw new SwarmError(
+      "FailedPrecondition",
+      'doctor checks only the host that it runs on: run it on the node, or check this host with "tsswarm --context default doctor"',
+    );
+  if (target.node !== undefined) return context;
+  if (NO_FAILOVER.test(command)) return { ...context, endpoints: context.endpoints.slice(0, 1) };
+  if (!NAMED_NODE.test(command)) return context;
+  const advice = "name the node with --node or --host, or use --context default for this host";
+  if (context.endpoints.length > 1)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${command} acts on one node, but the context has several managers: ${advice}`,
+    );
+  if (selection.kind === "context" && selection.isSaved)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${command} does not use the current context: repeat it with --context ${selection.name}, or --context default for this host`,
+    );
+  return context;
+}

@@ -1,0 +1,60 @@
+// The HTTP connections to one daemon. They are reused, because each costs a TLS handshake or an ssh process.
+
+import { Agent } from "node:http";
+import type { Duplex } from "node:stream";
+import { childSignal } from "../../../../proto/base/abort.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+
+/** Opens a connection to a daemon's Docker API, which is closed when `signal` aborts. Throws SwarmError. */
+export type Dial = (signal: AbortSignal) => Promise<Duplex>;
+
+export class Link extends Agent {
+  /** The daemon's name in messages. */
+  readonly peer: string;
+  /** Aborts when the link is closed. */
+  readonly signal: AbortSignal;
+  readonly dial: () => Promise<Duplex>;
+  readonly close: () => void;
+
+  constructor(peer: string, dial: Dial, parent: AbortSignal) {
+    super({ keepAlive: true });
+    const lifetime = childSignal(parent);
+    this.peer = peer;
+    this.signal = lifetime.signal;
+    this.dial = () => dial(lifetime.signal);
+    this.close = () => {
+      lifetime.abort(new SwarmError("Cancelled", `the connection to ${peer} was closed`));
+      lifetime.release();
+    };
+  }
+
+  override createConnection(_options: unknown, done?: (error: Error | null, stream: Duplex) => void): undefined {
+    this.dial().then(
+      (stream) => done?.(null, stream),
+      (error: unknown) => done?.(error as Error, undefined as never),
+    );
+  }
+
+  // The default methods work only with TCP sockets.
+  override keepSocketAlive(): boolean {
+    return true;
+  }
+
+  override reuseSocket(): void {
+    return undefined;
+  }
+}
+
+/** Destroys the stream when the signal aborts. */
+export function closeOnAbort(stream: Duplex, signal: AbortSignal): void {
+  const close = (): void => void stream.destroy();
+  // Whoever uses the stream sees the error.
+  stream.on("error", () => undefined);
+  stream.once("close", () => signal.removeEventListener("abort", close));
+  if (signal.aborted) close();
+  else signal.addEventListener("abort", close, { once: true });
+}
+
+export function unreachable(url: string, reason: string, cause?: unknown): SwarmError {
+  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at ${url}: ${reason}`, { cause });
+}

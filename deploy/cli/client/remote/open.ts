@@ -1,0 +1,113 @@
+// The transports for a context, a remote host or --node. A command stays with the daemon that it reached first, because
+// images, builds and containers belong to one node. Only calls to the cluster's API move on if that daemon is gone.
+
+import { abortable } from "../../../../proto/base/abort.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { StoredContext } from "../../contexts/parse.ts";
+import { resolveSelection } from "../../contexts/resolve.ts";
+import { type Selection, type Target, socketPathOf } from "../../contexts/selection.ts";
+import { HttpTransport } from "../http.ts";
+import { openHttpTransport } from "../open-http.ts";
+import type { Transports } from "../transports.ts";
+import { contextFor } from "./commands.ts";
+import { type Chosen, chooseEndpoint } from "./failover.ts";
+import { Link, closeOnAbort } from "./link.ts";
+import { refreshManagers } from "./refresh.ts";
+import type { Connect } from "./rpc.ts";
+import { dialNode, upgradeToRpc } from "./upgrade.ts";
+
+export interface RemoteOptions {
+  readonly target: Target;
+  readonly selection: Selection;
+  /** Such as "swarm leave". */
+  readonly command: string;
+  readonly mayPrompt: boolean;
+  readonly warn: (text: string) => void;
+  /** Cancels calls. */
+  readonly signal: AbortSignal;
+  /** Closes connections, which some calls still need after Ctrl-C. */
+  readonly closed: AbortSignal;
+}
+
+/** Returns a path if the selection is only a local socket. Throws if it is invalid, or unfit for the command. */
+export function openRemote(options: RemoteOptions): Transports | string {
+  const { command, selection, signal, target } = options;
+  const all = resolveSelection(selection, target);
+  const path = socketPathOf(all.endpoints[0] ?? "");
+  if (path !== undefined && target.node === undefined) return path;
+  const context = contextFor(command, all, options);
+  let ready: Link | undefined;
+  const link = shared(async () => (ready = await openLink(context, options)));
+  const sessions = new WeakMap<Link, Connect>();
+  const session = async (to: Link): ReturnType<Connect> => {
+    const { reconnecting } = await import("./rpc.ts");
+    const connect =
+      sessions.get(to) ?? reconnecting(to.peer, () => upgradeToRpc(new HttpTransport(to, to.signal), to.peer));
+    sessions.set(to, connect);
+    return connect();
+  };
+  let controlLink = link;
+  const controlSession: Connect = async () => {
+    const used = controlLink;
+    const to = await used();
+    return session(to).catch(async (error: unknown) => {
+      const isGone = isSwarmError(error, "Unavailable", "DeadlineExceeded") || isOverloaded(error);
+      if (!isGone || context.endpoints.length === 1) throw error;
+      if (controlLink === used) controlLink = shared(() => openLink(context, options));
+      return session(await controlLink());
+    });
+  };
+  return {
+    http: async () => new HttpTransport(ready ?? (await abortable(link(), signal)), signal),
+    local: async () => {
+      const { LocalService } = await import("../../../../proto/gen/local.ts");
+      return (await import("./rpc.ts")).createRemoteClient(LocalService, async () => session(await link()));
+    },
+    control: async () => {
+      const { ControlService } = await import("../../../../proto/gen/control.ts");
+      return (await import("./rpc.ts")).createRemoteClient(ControlService, controlSession);
+    },
+    signal,
+  };
+}
+
+async function openLink(context: StoredContext, options: RemoteOptions): Promise<Link> {
+  const { node } = options.target;
+  const path = socketPathOf(context.endpoints[0] ?? "");
+  const through = (manager: (signal: AbortSignal) => HttpTransport, ref: string): Link => {
+    const dial = async (signal: AbortSignal): ReturnType<typeof dialNode> => {
+      const stream = await dialNode(manager(signal), ref);
+      closeOnAbort(stream, signal);
+      return stream;
+    };
+    return new Link(`node ${ref}`, dial, options.closed);
+  };
+  if (path !== undefined && node !== undefined) return through((signal) => openHttpTransport(path, signal), node);
+  const { link } = await openManager(context, options);
+  return node === undefined ? link : through((signal) => new HttpTransport(link, signal), node);
+}
+
+async function openManager(context: StoredContext, options: RemoteOptions): Promise<Chosen> {
+  const { closed, mayPrompt, selection, target, warn } = options;
+  const { env } = target;
+  const chosen = await chooseEndpoint(context, { env, mayPrompt }, closed);
+  if (chosen.skipped !== undefined) warn(`WARNING: using ${chosen.link.peer}. ${chosen.skipped}`);
+  if (chosen.isClusterPort && selection.kind === "context")
+    // The command works without it, for example in a read-only home directory, and the next command tries again.
+    await refreshManagers(chosen.link, { env, name: selection.name, cert: context.tls?.cert }).catch(() => undefined);
+  return chosen;
+}
+
+function isOverloaded(error: unknown): boolean {
+  return isSwarmError(error) && error.details["status"] === "503";
+}
+
+/** Calls `open` once, or again after it has failed. */
+function shared<T>(open: () => Promise<T>): () => Promise<T> {
+  let opened: Promise<T> | undefined;
+  return () =>
+    (opened ??= open().catch((error: unknown) => {
+      opened = undefined;
+      throw error;
+    }));
+}

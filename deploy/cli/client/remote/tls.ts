@@ -1,0 +1,68 @@
+// Connects to a daemon with mutual TLS: a manager's cluster port, or the --tlsverify port of any node.
+
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { isIP } from "node:net";
+import { type PeerCertificate, connect } from "node:tls";
+import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
+import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
+import type { TcpEndpoint } from "../../contexts/endpoint.ts";
+import { type Credentials, expiryOf } from "../../contexts/parse.ts";
+import { type Dial, closeOnAbort, unreachable } from "./link.ts";
+
+const CONNECT_MS = 5_000;
+const KEEPALIVE_MS = 10_000;
+const UNTRUSTED = /^(UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|CERT_SIGNATURE_|INVALID_PURPOSE)/;
+
+/** `onClusterPort` is called if the peer is a manager that serves users. */
+export function tlsDial({ host, port, url }: TcpEndpoint, credentials: Credentials, onClusterPort: () => void): Dial {
+  const checkServerIdentity = (_host: string, { raw }: PeerCertificate): Error | undefined => {
+    const certificate = new X509Certificate(raw);
+    const has = (name: string): boolean =>
+      (isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) : certificate.checkIP(name)) !== undefined;
+    // Behind NAT, a manager's certificate need not name the address that was dialed.
+    if (has(USER_SERVER_NAME)) onClusterPort();
+    if (has(USER_SERVER_NAME) || has(host)) return undefined;
+    return new Error(`its certificate is valid for ${certificate.subjectAltName ?? "no host"}, not ${host}`);
+  };
+  return async (signal) => {
+    const servername = isIP(host) === 0 ? host : "";
+    const socket = connect({ ...credentials, host, port, servername, checkServerIdentity, rejectUnauthorized: true });
+    closeOnAbort(socket, signal);
+    const timer = setTimeout(() => socket.destroy(new Error("connection timed out")), CONNECT_MS);
+    try {
+      await once(socket, "secureConnect", { signal });
+      return socket.setNoDelay().setKeepAlive(true, KEEPALIVE_MS);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw unreachable(url, describeTlsError(error), error);
+    } finally {
+      clearTimeout(timer);
+    }
+  };
+}
+
+/** Throws Unauthenticated. A server would only close the connection. */
+export function checkNotExpired(credentials: Credentials): void {
+  const expiry = expiryOf(credentials);
+  if (expiry.getTime() >= Date.now()) return;
+  throw new SwarmError(
+    "Unauthenticated",
+    `the client certificate expired at ${expiry.toISOString()}: get a new context from an admin ("tsswarm user rotate"), then run "tsswarm context import --force"`,
+  );
+}
+
+/** In TLS 1.3, a rejected client certificate is reported only on the first request. */
+export function describeTlsError(error: unknown): string {
+  const { code = "", reason } = error as { readonly code?: string; readonly reason?: string };
+  const text = reason ?? errorText(error);
+  if (UNTRUSTED.test(code))
+    return `its certificate is not from the expected CA (${text}); check that the credentials are for this cluster`;
+  if (code.startsWith("CERT_")) return `its ${text}; check the clocks of both hosts`;
+  if (/ALERT.*(CERTIFICATE|UNKNOWN_CA|DECRYPT)/.test(code)) return `it rejected the client certificate (${text})`;
+  if (code.startsWith("ERR_SSL_")) return `TLS handshake failed (${text}); check the address and the port`;
+  if (code === "ECONNRESET" || code === "EPIPE")
+    return "it closed the connection; check the port, and that the credentials are for this cluster";
+  return describeConnectionError(text || code);
+}
