@@ -73,6 +73,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   const node: SwarmNode = new SwarmNode({
     ...context,
     components,
+    api,
     onFailure: (error) => {
       logger.error("a daemon component failed; exiting so that a restart can recover", {
         error: errorText(error),

@@ -2,25 +2,30 @@
 // code is loaded lazily here, so workers use less memory.
 
 import { rm } from "node:fs/promises";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import type { AgentComponents, NodeIdentity } from "../../agent/index.ts";
 import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../manager/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
-import { RpcServer } from "../../proto/rpc/server.ts";
+import { type RouteConnection, RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
-import { joinHostPort, splitHostPort } from "./addresses.ts";
+import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
+import type { RemoteApi } from "./remote/api.ts";
+import { ClusterPort } from "./remote/cluster-port.ts";
 
 export interface ManagerServerOptions extends DaemonContext {
   readonly components: AgentComponents;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
+  /** Undefined in a daemon that serves no API. */
+  readonly api: RemoteApi | undefined;
 }
 
 /** Time for calls to finish when the listener closes. */
@@ -49,7 +54,7 @@ export class ManagerServer {
   static async over(options: ManagerServerOptions, manager: GroupManager): Promise<ManagerServer> {
     const listener = createListener(options);
     try {
-      manager.register(listener.server);
+      listener.serve(manager);
       await listener.listen();
       return new ManagerServer(manager, listener);
     } catch (error) {
@@ -75,7 +80,7 @@ export class ManagerServer {
         { nodeId, clusterId, managers: contacts },
         signal,
       );
-      manager.register(listener.server);
+      listener.serve(manager);
       return new ManagerServer(manager, listener);
     } catch (error) {
       listener.forget();
@@ -138,21 +143,43 @@ interface Listener {
   readonly server: RpcServer;
   readonly identity: NodeIdentity;
   listen(): Promise<void>;
-  /** Unsubscribes from certificate renewals. */
+  /** Serves the manager to nodes and users. */
+  serve(manager: GroupManager): void;
+  /** Unsubscribes from certificate renewals, and disconnects users. */
   forget(): void;
 }
 
-function createListener({ addresses, identity, logger }: ManagerServerOptions): Listener {
+function createListener({ addresses, api, clock, identity, logger }: ManagerServerOptions): Listener {
   const credentials = serverCredentials(() => identity.tls);
-  const forget = identity.onChange(() => credentials.reload());
+  const unsubscribe = identity.onChange(() => credentials.reload());
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
+  let port: ClusterPort | undefined;
+  const route: RouteConnection = (socket, toNodes) => (port === undefined ? toNodes() : port.route(socket, toNodes));
+  const serve = (manager: GroupManager): void => {
+    manager.register(server);
+    if (api === undefined) return;
+    const proven = (peer: string): void => server.proven(peer);
+    port = new ClusterPort({ api, manager, proven, clock, hosts: ownHosts(addresses), logger: logger.child("users") });
+  };
+  const forget = (): void => {
+    unsubscribe();
+    port?.close();
+  };
   const listen = async (): Promise<void> => {
-    await server.listenTls(addresses.listenAddr, credentials).catch((error: unknown) => {
+    await server.listenTls(addresses.listenAddr, credentials, route).catch((error: unknown) => {
       throw withPortAdvice(error, addresses.listenAddr);
     });
     logger.info("listening for nodes", { addr: addresses.listenAddr });
   };
-  return { server, identity, listen, forget };
+  return { server, identity, listen, serve, forget };
+}
+
+/** The names by which users may reach this manager. The loopback address is for forwarded ports. */
+function ownHosts({ advertiseAddr, listenAddr }: NodeAddresses): readonly string[] {
+  const hosts = [advertiseAddr, localListenerAddr(listenAddr)].map(
+    (addr) => splitHostPort(addr, { flag: "address" }).host,
+  );
+  return [...hosts, hostname(), "localhost", "127.0.0.1"];
 }
 
 function withPortAdvice(error: unknown, listenAddr: string): unknown {

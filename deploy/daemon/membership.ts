@@ -32,11 +32,13 @@ import type { NodeAddresses } from "./config.ts";
 import { openImageListener } from "./image-listener.ts";
 import type { DaemonContext } from "./components.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
+import type { RemoteApi } from "./remote/api.ts";
 
 export interface MembershipOptions extends DaemonContext {
   readonly components: AgentComponents;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
+  readonly api: RemoteApi | undefined;
   /** Set if the node is already a manager. */
   readonly part: ManagerServer | undefined;
   /** Called when a component fails and the daemon cannot continue. */

@@ -53,9 +53,11 @@ import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts
 import { Membership } from "./membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
 import { joinRaftGroup, leaveRaftGroup } from "./raft-group.ts";
+import type { RemoteApi } from "./remote/api.ts";
 
 export interface SwarmNodeOptions extends DaemonContext {
   readonly components: AgentComponents;
+  readonly api: RemoteApi | undefined;
   /** Called when a required component fails. The daemon exits so that it can be restarted. */
   readonly onFailure: (error: unknown) => void;
 }

@@ -1,5 +1,5 @@
 // A server's listening socket. It tracks connections so that it can close them all, and limits unauthenticated ones so
-// that they cannot lock others out. A new connection is always accepted, evicting the oldest from the same source.
+// that they cannot lock others out. A new connection is always accepted, evicting the oldest of the busiest source.
 
 import { type Server, type Socket, createServer } from "node:net";
 import { systemClock } from "../base/clock.ts";
@@ -9,6 +9,10 @@ export const UNAUTHENTICATED_PER_SOURCE_MAX = 128;
 const UNAUTHENTICATED_MAX = 1_024;
 /** Time to authenticate. A joining node makes three calls within it, and other nodes call immediately. */
 const AUTHENTICATION_TIMEOUT_MS = 60_000;
+/** What a connection may send before it authenticates. A join needs a few KiB. */
+export const UNAUTHENTICATED_BYTES_MAX = 1_048_576;
+/** TLS reads a socket without JavaScript seeing the bytes, so their count is polled. */
+const BYTES_CHECK_MS = 100;
 
 interface PendingConnection {
   readonly socket: Socket;
@@ -21,6 +25,7 @@ export class Listener {
   readonly #open = new Set<Socket>();
   /** By the peer's "address:port", oldest first. */
   readonly #unproven = new Map<string, PendingConnection>();
+  #isCheckingBytes = false;
 
   constructor(onConnection: (socket: Socket) => void) {
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
@@ -81,9 +86,19 @@ export class Listener {
     };
     socket.once("close", forget);
     this.#unproven.set(peer, { socket, source, forget });
-    const all = [...this.#unproven.values()];
-    const same = all.filter((each) => each.source === source);
-    if (same.length > UNAUTHENTICATED_PER_SOURCE_MAX) same[0]?.socket.destroy();
-    else if (all.length > UNAUTHENTICATED_MAX) all[0]?.socket.destroy();
+    const sources = [...Map.groupBy(this.#unproven.values(), (each) => each.source).values()];
+    const busiest = sources.reduce((most, each) => (each.length > most.length ? each : most));
+    if (busiest.length > UNAUTHENTICATED_PER_SOURCE_MAX || this.#unproven.size > UNAUTHENTICATED_MAX) {
+      busiest[0]?.forget();
+      busiest[0]?.socket.destroy();
+    }
+    if (!this.#isCheckingBytes) this.#checkBytes();
+  }
+
+  #checkBytes(): void {
+    for (const { socket } of this.#unproven.values())
+      if (socket.bytesRead > UNAUTHENTICATED_BYTES_MAX) socket.destroy();
+    this.#isCheckingBytes = this.#unproven.size > 0;
+    if (this.#isCheckingBytes) systemClock.after(BYTES_CHECK_MS, () => this.#checkBytes());
   }
 }

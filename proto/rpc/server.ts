@@ -39,6 +39,9 @@ export function sameAccess<S extends object>(service: S, kinds: readonly CallerK
 
 type Around = <T>(context: CallContext, handle: () => Promise<T>) => Promise<T>;
 
+/** Shares a port with another server: either takes the connection, or calls `serve` to leave it to gRPC. */
+export type RouteConnection = (socket: Socket, serve: () => void) => void;
+
 type AnyCall =
   | ServerUnaryCall<unknown, unknown>
   | ServerWritableStream<unknown, unknown>
@@ -114,14 +117,21 @@ export class RpcServer {
   }
 
   /** Listens on host:port and returns the bound port, which matters for port 0. */
-  listenTls(addr: string, credentials: ServerCredentials): Promise<number> {
+  listenTls(addr: string, credentials: ServerCredentials, route?: RouteConnection): Promise<number> {
     const [, host = "", port = ""] = /^(?:\[(?=.*\]))?(.*?)\]?:(\d+)$/.exec(addr) ?? [];
-    return this.#bind({ host, port: Number(port) }, { name: addr, credentials });
+    return this.#bind({ host, port: Number(port) }, { name: addr, credentials, route });
+  }
+
+  /** Marks the connection from "address:port" as authenticated. */
+  proven(peer: string): void {
+    for (const listener of this.#listeners) listener.proven(peer);
   }
 
   /** Serves a connection that is already authenticated, without TLS of its own, until it closes. */
   async serveConnection(socket: Socket): Promise<void> {
     if (socket.destroyed) return;
+    // Node rejects a TLS socket that did not negotiate HTTP/2 in its handshake, as an upgraded one never has.
+    if ("alpnProtocol" in socket) socket.alpnProtocol = "h2";
     const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     await new Promise((resolve) => injector.injectConnection(socket.once("close", resolve)));
     injector.destroy();
@@ -144,10 +154,15 @@ export class RpcServer {
 
   async #bind(
     at: { readonly path: string } | { readonly host: string; readonly port: number },
-    of: { readonly name: string; readonly credentials: ServerCredentials },
+    of: {
+      readonly name: string;
+      readonly credentials: ServerCredentials;
+      readonly route?: RouteConnection | undefined;
+    },
   ): Promise<number> {
     const injector = this.#server.createConnectionInjector(of.credentials);
-    const listener = new Listener((socket) => injector.injectConnection(socket));
+    const route: RouteConnection = of.route ?? ((_socket, serve) => serve());
+    const listener = new Listener((socket) => route(socket, () => injector.injectConnection(socket)));
     try {
       const port = await listener.listen(at);
       this.#listeners.push(listener);
@@ -188,7 +203,7 @@ export class RpcServer {
   /** Identifies the caller and checks the access table. */
   #admit(path: string, call: Parameters<RpcServerOptions["callerOf"]>[0], headers: Metadata): Admitted {
     const caller = this.#options.callerOf(call);
-    if (caller.kind === "node") for (const listener of this.#listeners) listener.proven(call.getPeer());
+    if (caller.kind === "node") this.proven(call.getPeer());
     const named = originalCaller(caller, headers);
     const admitted = caller.kind === "local" && this.#options.ignoresUserHeader === true ? { caller } : named;
     const isAllowed = this.#access.get(path)?.includes(callerKind(admitted.caller)) === true;

@@ -1,17 +1,20 @@
 // Runs the Docker Engine API in the daemon. It listens before the agent's components open, because tasks that start
 // then may bind-mount its socket. Requests wait until the daemon is ready.
 
-import { aborted } from "../../../../proto/base/abort.ts";
+import { abortable, aborted } from "../../../../proto/base/abort.ts";
+import { defined } from "../../../../proto/base/assert.ts";
 import { linkSockets } from "../../../../proto/base/socket-links.ts";
+import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { gateRoutes } from "../../access/routes.ts";
 import { ApiServer } from "../server/server.ts";
 import type { Backend } from "../route.ts";
 import { ROUTES } from "../routes.ts";
 import type { DaemonContext } from "../../components.ts";
+import type { RemoteApi } from "../../remote/api.ts";
 import { takeActivatedSockets } from "./socket-activation.ts";
 import { ApiListeners } from "./listeners.ts";
 
-export interface EngineApi {
+export interface EngineApi extends RemoteApi {
   /** Serves requests until the signal aborts. */
   run(
     deps: Pick<Backend, "control" | "local" | "gate" | "components" | "manager" | "role">,
@@ -32,6 +35,17 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
   });
   linkSockets({ rpc: options.socket, api: options.api.sockets[0] });
   return {
+    acceptAs: (socket, peer) => server.acceptAs(socket, peer),
+    async authenticate(caller, signal) {
+      const { gate } = await abortable(ready.promise, signal);
+      const context: CallContext = { caller, signal };
+      try {
+        return defined((await gate.authorize(context, "view", "connect")).user, "the authenticated user");
+      } catch (error) {
+        await gate.auditFailure(context, "connect", error);
+        throw error;
+      }
+    },
     async run(deps, signal) {
       const backend = { ...deps, options, clock, logger };
       ready.resolve(backend);
