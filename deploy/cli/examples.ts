@@ -29,6 +29,16 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Replace the manager token", "tsswarm swarm join-token --rotate manager"],
     ["Create a token for one node", "tsswarm swarm join-token worker --expires 1h --uses 1 --label zone=a"],
   ],
+  "node add": [
+    [
+      "Install tsswarm on a host and join it as a worker",
+      "tsswarm node add root@10.0.0.2 --package tsswarm_0.3.0_amd64.deb",
+    ],
+    [
+      "Add a manager that already has tsswarm",
+      "tsswarm node add ssh://admin@10.0.0.3:2222 --role manager --label zone=b",
+    ],
+  ],
   "node ls": [
     ["List all nodes", "tsswarm node ls"],
     ["List only managers", "tsswarm node ls --filter role=manager"],

@@ -30,6 +30,8 @@ export interface CommandSetup {
   /** Replaces the default output stream, which behaves like a file. */
   readonly stdout?: Context["stdout"];
   readonly stdin?: Context["stdin"];
+  /** Aborts like Ctrl-C. */
+  readonly signal?: AbortSignal;
 }
 
 /** `words` are the arguments, without the program name. */
@@ -38,7 +40,7 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   const [stdout, stderr] = [new PassThrough({ highWaterMark: 2 ** 30 }), new PassThrough()];
   let code = 0;
   const api = stage.engine && (await serveScript(stage.engine));
-  const { signal } = new AbortController();
+  const { signal = new AbortController().signal } = stage;
   const client = createDaemonClient({
     local: () => Promise.resolve((stage.local ?? {}) as Client<typeof LocalService>),
     control: () =>

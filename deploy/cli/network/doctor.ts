@@ -11,13 +11,13 @@ export interface DoctorFlags {
 }
 
 /** Long enough for a hundred nodes that cannot reach each other. */
-const TIMEOUT_MS = 180_000;
+export const NETWORK_DOCTOR_MS = 180_000;
 
 export async function diagnoseNetworks(context: Context, { format, verbose }: DoctorFlags): Promise<void> {
   if (format !== "table" && format !== "json")
     throw new SwarmError("InvalidArgument", `invalid --format "${format}": it must be table or json`);
   const control = await context.control();
-  const found = await control.networkDoctor({}, { signal: context.signal, timeoutMs: TIMEOUT_MS });
+  const found = await control.networkDoctor({}, { signal: context.signal, timeoutMs: NETWORK_DOCTOR_MS });
   print(
     context,
     format === "json" ? JSON.stringify(doctorJson(found), null, 4) : doctorText(found, { verbose: verbose === true }),

@@ -8,6 +8,7 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
+import { type AddOptions, addFlags } from "./add/options.ts";
 import { drainNodes } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
@@ -31,6 +32,16 @@ export function addNode(command: Command, context: Context): void {
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
     .action((options: Parameters<typeof listNodes>[1]) => listNodes(context, options));
+
+  addFlags(command.command("add"))
+    .description("Install tsswarm on a host over SSH and join it to the cluster")
+    .argument(
+      "<[user@]host>",
+      "The host, also as ssh://user@host:port. The user is root, or has sudo without a password.",
+    )
+    .action(async (host: string, options: AddOptions) =>
+      (await import("./add/add.ts")).addHost(context, host, options),
+    );
 
   addStats(command, context, "node");
 

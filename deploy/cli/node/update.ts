@@ -41,7 +41,7 @@ export async function updateNode(
   print(context, ref);
 }
 
-function roleOf(text: string): NodeRole {
+export function roleOf(text: string): NodeRole {
   if (text === "worker") return NodeRole.WORKER;
   if (text === "manager") return NodeRole.MANAGER;
   throw new SwarmError("InvalidArgument", `invalid role "${text}", only worker and manager are supported`);

@@ -7,16 +7,15 @@ import { abortable } from "../../../../proto/base/abort.ts";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import type { SshEndpoint } from "../../contexts/endpoint.ts";
 import type { Env } from "../../contexts/selection.ts";
+import { SSH_FAILED, sshArguments } from "../ssh-arguments.ts";
 import { type Dial, closeOnAbort, unreachable } from "./link.ts";
 
-const OPTIONS = ["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10"];
 const PING = "HEAD /_ping HTTP/1.1\r\nHost: tsswarm\r\n\r\n";
 /** Long enough to answer ssh's prompts. */
 const CONNECT_MS = 120_000;
 const TEXT_LENGTH_MAX = 4_096;
 /** A ControlMaster can keep stderr open after ssh has exited. */
 const STDERR_MS = 200;
-const SSH_FAILED = 255;
 const NOT_FOUND = 127;
 
 export interface SshOptions {
@@ -61,14 +60,8 @@ async function connect(endpoint: SshEndpoint, options: SshOptions, signal: Abort
   }
 }
 
-function start({ host, port, user }: SshEndpoint, { env, mayPrompt }: SshOptions): ChildProcessWithoutNullStreams {
-  const args = [
-    ...OPTIONS,
-    ...(mayPrompt ? [] : ["-o", "BatchMode=yes"]),
-    ...(user === undefined ? [] : ["-l", user]),
-    ...(port === undefined ? [] : ["-p", String(port)]),
-    ...["--", host, "tsswarm", "system", "dial-stdio"],
-  ];
+function start(endpoint: SshEndpoint, { env, mayPrompt }: SshOptions): ChildProcessWithoutNullStreams {
+  const args = sshArguments(endpoint, { command: ["tsswarm", "system", "dial-stdio"], mayPrompt });
   if (process.platform === "win32") return spawn("ssh", args, { env });
   // Ctrl-C also reaches ssh, which must stay connected while the CLI forwards the signal to a container.
   const script =

@@ -1,0 +1,87 @@
+// Uploads and installs the package, starts the daemon and runs `doctor`. Each script can be repeated from any state.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type HostState, readHostState } from "./host-state.ts";
+import type { PackageFile, PackageFormat } from "./package-file.ts";
+import type { RemoteHost } from "./remote-host.ts";
+
+/** Only root can create it, unlike a path in /tmp, which may also forbid execution. The next run removes leftovers. */
+const WORK_DIR = "/var/cache/tsswarm-node-add";
+const UPLOAD_MS = 1_800_000;
+const INSTALL_MS = 900_000;
+/** The unit's own start timeout is ten minutes. */
+const START_MS = 660_000;
+const DOCTOR_MS = 180_000;
+
+const UPLOAD = `
+trap 'rm -rf ${WORK_DIR}' EXIT
+rm -rf ${WORK_DIR} && mkdir -p ${WORK_DIR} && cat > ${WORK_DIR}/package || exit 1
+echo "$1  ${WORK_DIR}/package" | sha256sum -c > /dev/null 2>&1 || { echo "the checksum of the uploaded file is wrong" >&2; exit 1; }
+trap - EXIT
+`;
+
+const INSTALLERS: Readonly<Record<PackageFormat, string>> = {
+  // A new host often runs automatic updates, which hold dpkg's lock. This waits five minutes for them.
+  deb: `
+  for attempt in $(seq 60); do
+    dpkg -i package > log 2>&1 && return
+    grep -q 'lock was locked' log || grep -q 'is locked by another process' log || return 1
+    sleep 5
+  done
+  return 1`,
+  archive: `
+  { tar -xzf package --strip-components 1 && sh ./install.sh; } > log 2>&1`,
+};
+
+/** The installer writes to a file, so a lost connection cannot stop it halfway. */
+const installScript = (format: PackageFormat): string => `
+install_package() {${INSTALLERS[format]}
+}
+cd ${WORK_DIR} || exit 1
+install_package
+status=$?
+log=$(tail -n 20 log)
+cd / && rm -rf ${WORK_DIR}
+[ $status = 0 ] || printf '%s' "$log" >&2
+exit $status
+`;
+
+const START = `
+if [ ! -d /run/systemd/system ]; then
+  echo 'systemd is not running' >&2
+  exit 1
+fi
+systemctl daemon-reload && systemctl --quiet enable --now tsswarmd && tsswarm info > /dev/null
+`;
+
+export async function upload(host: RemoteHost, { content, sha256 }: PackageFile): Promise<void> {
+  const fix = "check the connection and the free space in /var/cache";
+  await host.must(UPLOAD, { args: [sha256], input: content, timeoutMs: UPLOAD_MS, fix });
+}
+
+export async function install(host: RemoteHost, { format }: PackageFile): Promise<void> {
+  await host.must(installScript(format), { timeoutMs: INSTALL_MS, fix: "correct what the installer reports" });
+}
+
+/** Returns the host's state once its daemon responds. */
+export async function startDaemon(host: RemoteHost): Promise<HostState> {
+  const fix = 'see "journalctl -u tsswarmd" on the host, or start tsswarmd yourself';
+  await host.must(START, { timeoutMs: START_MS, fix });
+  return readHostState(host);
+}
+
+/** Returns the warnings. Throws if the host cannot run containers. */
+export async function runDoctor(host: RemoteHost): Promise<readonly string[]> {
+  const { code, stderr, stdout } = await host.run("tsswarm doctor", { timeoutMs: DOCTOR_MS });
+  const checks = (verdict: string): readonly string[] =>
+    stdout
+      .split("\n")
+      .filter((line) => line.startsWith(`${verdict} `))
+      .map((line) => line.slice(verdict.length).trim().replace(/ {2,}/, ": "));
+  if (code === 0) return checks("without");
+  const problems = [...checks("MISSING"), stderr].join("\n").trim();
+  throw new SwarmError(
+    "FailedPrecondition",
+    `fix these problems, which "tsswarm doctor" found on the host:\n${problems}`,
+  );
+}

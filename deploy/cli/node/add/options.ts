@@ -1,0 +1,54 @@
+// The flags of `tsswarm node add`.
+
+import type { Command } from "commander";
+import { invalid } from "../../../../proto/base/errors.ts";
+import { parseDuration } from "../../../../proto/base/units.ts";
+import { parsePair } from "../../../../proto/fields/text-forms.ts";
+import { collect, validatedBy } from "../../options.ts";
+import { availabilityOf } from "../../swarm/swarm.ts";
+import { roleOf } from "../update.ts";
+
+export interface AddOptions {
+  readonly package?: string;
+  readonly role?: "worker" | "manager";
+  readonly label?: readonly string[];
+  readonly availability?: string;
+  readonly advertiseAddr?: string;
+  readonly listenAddr?: string;
+  readonly dataPathAddr?: string;
+  readonly timeout: string;
+}
+
+export function addFlags(command: Command): Command {
+  const address = validatedBy(checkAddress);
+  return command
+    .option("--package <file>", "The .deb or .tar.gz file to install, unless tsswarm is already installed")
+    .option("--role <string>", 'Role of the node ("worker", "manager") (default "worker")', validatedBy(roleOf))
+    .option("--label <list>", 'Add a node label ("key=value")', (text: string, previous?: readonly string[]) =>
+      collect(validatedBy(parsePair)(text), previous),
+    )
+    .option(
+      "--availability <string>",
+      'Availability of the node ("active", "pause", "drain") (default "active")',
+      validatedBy(availabilityOf),
+    )
+    .option("--advertise-addr <string>", 'Advertised address (format: "<ip|interface>[:port]")', address)
+    .option("--listen-addr <node-addr>", 'Listen address (format: "<ip|interface>[:port]")', address)
+    .option(
+      "--data-path-addr <string>",
+      'Address or interface to use for data path traffic (format: "<ip|interface>")',
+      address,
+    )
+    .option("--timeout <duration>", "How long to wait for the node to become ready", validatedBy(parseDuration), "2m");
+}
+
+/** Only the host can resolve an interface name, but this rejects a typing error before anything is installed. */
+function checkAddress(text: string): void {
+  if (!/^[\w.:[\]%@-]{1,300}$/.test(text)) throw invalid("it must be an IP address or an interface name");
+}
+
+/** The address flags that were specified, as arguments of `swarm join`. */
+export function addressFlags({ advertiseAddr, dataPathAddr, listenAddr }: AddOptions): readonly string[] {
+  const flags = { "advertise-addr": advertiseAddr, "listen-addr": listenAddr, "data-path-addr": dataPathAddr };
+  return Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
+}
