@@ -28,7 +28,12 @@ export interface Call {
 
 const VERSION = "/v1.51";
 const FINISH_MS = 10_000;
-const CODES: Readonly<Record<number, ErrorCode>> = { 400: "InvalidArgument", 401: "Unauthenticated", 404: "NotFound" };
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  400: "InvalidArgument",
+  401: "Unauthenticated",
+  403: "PermissionDenied",
+  404: "NotFound",
+};
 
 export class HttpTransport {
   readonly #daemon: string | Link;

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import { USES_MAX } from "../../../proto/model/stored-join-token.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Context, print } from "../context.ts";
 import { collect, labelsOf, parseIntegerFlag } from "../options.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
@@ -84,5 +85,6 @@ async function permanentToken(context: Context, role: Role, { rotate = false }: 
     return rotate ? control.updateCluster({ version: found.meta?.version ?? 0, ...rotated }, { signal }) : found;
   });
   const token = (role === "worker" ? cluster.rootCa?.joinTokenWorker : cluster.rootCa?.joinTokenManager) ?? "";
+  if (token === HIDDEN) throw new SwarmError("PermissionDenied", "reading a join token requires the admin role");
   return { token, note: rotate ? `Successfully rotated ${role} join token.` : undefined };
 }

@@ -26,13 +26,16 @@ const LEAD_INS: readonly RegExp[] = [
   /^(update|rollback) (paused|rolled back) because task [\w.-]+ \(\w+\) is not running [\w .]+: /,
 ];
 
-const PROGRESS: readonly RegExp[] = [
+/** Complete messages that name only tasks, nodes and authors. */
+const STATES: readonly RegExp[] = [
   /^((update|rollback) (in progress|paused by hand|completed)|manually requested rollback)$/,
-  new RegExp(`^((update|rollback) completed ${EXCEPT_FOR}|update paused ${AFTER_CANARY}|${CANCELLED_BY.trim()}) .*$`),
-  new RegExp(`^.*${IS_REMOVING}$`),
-  /^(\d+\/\d+ (running|completed)|scheduled|not run again|timed out|its tasks have not stopped)$/,
-  /^it (is still \w+|failed|has not started|was removed during the (deploy|rollback))$/,
+  new RegExp(`^((update|rollback) completed ${EXCEPT_FOR} |update paused ${AFTER_CANARY} |${CANCELLED_BY}).*$`),
+  new RegExp(`^[^:]*${IS_REMOVING}$`),
+  /^(\d+\/\d+ (running|completed)|scheduled|not run again)$/,
 ];
+
+const CAUSES =
+  /^(timed out|its tasks have not stopped|\d+\/\d+ (running|completed)|it (is still \w+|failed|has not started|was removed during the \w+))$/;
 
 /** Returns undefined if the error may quote something. */
 function knownError(error: string): string | undefined {
@@ -54,9 +57,10 @@ function failureOf(status: Pick<TaskStatus, "state" | "message"> | undefined): s
 
 /** For the message or reason of an update, a deployment or one of its steps. */
 export function progressText(text: string): string {
+  if (STATES.some((pattern) => pattern.test(text))) return text;
   let rest = text;
   for (const pattern of [...LEAD_INS, ...LEAD_INS]) rest = rest.replace(pattern, "");
-  const cause = PROGRESS.some((pattern) => pattern.test(rest)) ? rest : (knownError(rest) ?? HIDDEN);
+  const cause = CAUSES.test(rest) ? rest : (knownError(rest) ?? HIDDEN);
   return text.slice(0, text.length - rest.length) + cause;
 }
 

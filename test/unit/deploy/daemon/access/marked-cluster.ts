@@ -1,0 +1,153 @@
+// A manager whose state, history and events hold a marker (LEAK_...) in every place that viewers may not see. The stack
+// "shop" has all of them, and belongs to the deployer "owner".
+
+import { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { Alert, Webhook } from "../../../../../proto/gen/alerts.ts";
+import { Attachment, NodeDescription, RegistryCredential } from "../../../../../proto/gen/objects.ts";
+import { RedisSetting } from "../../../../../proto/gen/redis.ts";
+import { Mount_Type, ServiceSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
+import { logFields } from "../../../../../proto/model/task/log-driver.ts";
+import { TaskState, isTerminal } from "../../../../../proto/model/task/state.ts";
+import { withStatus } from "../../../../../proto/model/task/times.ts";
+import type { CallContext } from "../../../../../proto/rpc/caller.ts";
+import { collectPages } from "../../../../../proto/rpc/pages.ts";
+import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
+import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import type { ClusterControl } from "../../../../../manager/control/cluster-control.ts";
+import { type ControlDeps, createControl } from "../../../../../manager/control/create-control.ts";
+import { authoredStore, withAuthors } from "../../../../../manager/events/authors.ts";
+import { KINDS } from "../../../../../manager/store/kinds.ts";
+import { authorizeControl } from "../../../../../manager/users/authorize-control.ts";
+import { FastCluster } from "../../../../sim/week/cluster.ts";
+import { addNode } from "../../../../support/cluster-state.ts";
+import { MemorySink } from "../../../../support/memory-sink.ts";
+import { createTestUser } from "../../../../support/users.ts";
+
+export type Role = "viewer" | "other" | "owner" | "admin";
+
+export interface MarkedCluster {
+  readonly cluster: FastCluster;
+  readonly control: ClusterControl;
+  readonly redis: MemorySink;
+  readonly as: Readonly<Record<Role, CallContext>>;
+  /** A time at which the first release of the stack was running. */
+  readonly earlierMs: number;
+}
+
+const list = <T>(...items: readonly T[]): readonly T[] => items;
+
+class FailingRedis extends MemorySink {
+  override read(): never {
+    throw new SwarmError("Unavailable", "Redis at LEAK_redis_error:6379: no response");
+  }
+}
+
+function markedSpec(name: string, release: number): ServiceSpec {
+  const mark = (place: string): string => `LEAK_${place}${release}`;
+  return ServiceSpec.create({
+    name,
+    labels: { team: "checkout" },
+    dockerForm: JSON.stringify({ edits: [[["Annotation"], 0, mark("form")]] }),
+    update: { failureAction: UpdateConfig_FailureAction.PAUSE },
+    task: {
+      networks: list({ target: "shop_back" }),
+      container: {
+        image: `web:${release}`,
+        command: list(mark("command")),
+        args: list("--password", mark("args")),
+        env: list(`PASSWORD=${mark("env")}`, `CERT=line\n${mark("lines")}`),
+        healthcheck: { test: list("CMD-SHELL", mark("check")) },
+        configs: list({ name: "shop_settings" }),
+        mounts: list({ type: Mount_Type.VOLUME, target: "/data", volumeOptions: nfs(mark("volume")) }),
+        ...logFields({ driver: "syslog", options: { tag: mark("log") } }),
+      },
+    },
+  });
+}
+
+function nfs(password: string): Record<string, string> {
+  return { type: "nfs", device: ":/data", o: `addr=192.0.2.9,password=${password}` };
+}
+
+export async function markedCluster(): Promise<MarkedCluster> {
+  const cluster = await FastCluster.open();
+  const { clock, random, store } = cluster;
+  const redis = new FailingRedis();
+  const deps: ControlDeps = {
+    ...{ clock, random, redis, store: authoredStore(store, "n1"), userAuthority: new UserAuthority({ clock, random }) },
+    members: () => [],
+    playOut: () => Promise.resolve([]),
+    rotateTokens: (rootCa) => rootCa,
+    streams: {
+      connect: () => {
+        throw new SwarmError("Unavailable", "the node is not connected");
+      },
+    },
+  };
+  const control = withAuthors(authorizeControl(createControl(deps), deps));
+  await addNode(store, "n1", { description: NodeDescription.create({ hostname: "m1", engineVersion: VERSION }) });
+  const as = {
+    viewer: (await createTestUser(control, { name: "viewer", role: "viewer" })).context,
+    other: (await createTestUser(control, { name: "other", role: "deployer", stacks: ["blog"] })).context,
+    owner: (await createTestUser(control, { name: "owner", role: "deployer", stacks: ["shop"] })).context,
+    admin: (await createTestUser(control, { name: "admin", role: "admin" })).context,
+  };
+  await markCluster(cluster);
+  const deploy = async (release: number): Promise<void> => {
+    const stack = StackSpec.create({
+      name: "shop",
+      networks: list({ name: "shop_back" }),
+      secrets: list({ name: "shop_key", data: Buffer.from("never shown") }),
+      configs: list({ name: "shop_settings", data: Buffer.from("LEAK_config") }),
+      services: list({ spec: markedSpec("shop_web", release) }),
+    });
+    await collectPages(control.deployStack(stackMessages(stack, { noRollback: true }), as.admin));
+  };
+  await deploy(1);
+  await cluster.live(60_000);
+  const earlierMs = clock.now() - 1_000;
+  await deploy(2);
+  await failNewTask(cluster);
+  await cluster.live(60_000);
+  return { cluster, control, redis, as, earlierMs };
+}
+
+function markCluster({ store }: FastCluster): Promise<void> {
+  return store.update((tx) => {
+    for (const { rootCa, spec, ...rest } of tx.clusters.all())
+      tx.clusters.update({
+        ...rest,
+        rootCa: {
+          ...rootCa,
+          caCertPem: Buffer.from(tx.userCas.all()[0]?.certPem ?? ""),
+          joinTokenWorker: "LEAK_worker_token",
+          joinTokenManager: "LEAK_manager_token",
+        },
+        spec: { ...spec, defaultLog: { driver: "syslog", options: { tag: "LEAK_default_log" } } },
+      });
+    tx.webhooks.create(KINDS.webhook.normalize(Webhook.create({ id: "w", origin: "https://LEAK_webhook" })));
+    tx.alerts.create(KINDS.alert.normalize(Alert.create({ id: "a", objectType: "node", reason: "LEAK_alert" })));
+    tx.redisSettings.create(KINDS.redisSetting.normalize(RedisSetting.create({ id: "r", address: "LEAK_redis" })));
+    const login = RegistryCredential.create({ id: "l", spec: { registry: "LEAK_registry", username: "LEAK_login" } });
+    tx.registryCredentials.create(KINDS.registryCredential.normalize(login));
+    const attachment = Attachment.create({ id: "t", nodeId: "n1", names: list("LEAK_attached") });
+    tx.attachments.create(KINDS.attachment.normalize(attachment));
+  });
+}
+
+/** The passes copy the error into the update's status and the deployment. */
+async function failNewTask(cluster: FastCluster): Promise<void> {
+  const { store } = cluster;
+  for (;;) {
+    await cluster.live(1_000);
+    const task = store
+      .view()
+      .tasks.all()
+      .find(({ spec }) => spec.container.image === "web:2");
+    if (task === undefined || task.status.state < TaskState.STARTING || isTerminal(task.status.state)) continue;
+    const status = { ...task.status, state: TaskState.FAILED, error: "task: unhealthy container: LEAK_health." };
+    return store.update((tx) => tx.tasks.update(withStatus(task, { ...status, atMs: tx.atMs }, tx.atMs)));
+  }
+}

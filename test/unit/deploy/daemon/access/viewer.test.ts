@@ -1,0 +1,186 @@
+// Calls every RPC and route that viewers may call, as each role, and compares the markers that come back.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LOCAL_PERMISSIONS } from "../../../../../deploy/daemon/access/local-permissions.ts";
+import { ROUTE_PERMISSIONS } from "../../../../../deploy/daemon/access/route-permissions.ts";
+import { CONTROL_PERMISSIONS } from "../../../../../manager/users/permissions.ts";
+import { defined } from "../../../../../proto/base/assert.ts";
+import { ControlService } from "../../../../../proto/gen/control.ts";
+import { FileKind } from "../../../../../proto/gen/files.ts";
+import { LocalService } from "../../../../../proto/gen/local.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { invoke } from "../../../../../proto/rpc/intercept.ts";
+import type { Handlers, Service } from "../../../../../proto/rpc/methods.ts";
+import { filtersQuery } from "../../../../support/api-client.ts";
+import { type Role, markedCluster } from "./marked-cluster.ts";
+import { markedDaemon } from "./marked-daemon.ts";
+
+const marked = await markedCluster();
+const { call, gate } = markedDaemon(marked);
+const { as, cluster, earlierMs } = marked;
+const nowMs = cluster.clock.now();
+const failed = defined(
+  cluster.store
+    .view()
+    .tasks.all()
+    .find(({ status }) => status.state === TaskState.FAILED),
+  "the failed task",
+);
+
+const ALL = { filters: [] };
+const WEB = { ref: "shop_web" };
+const CONTROL: Readonly<Record<string, readonly object[]>> = {
+  getCluster: [{}],
+  getCurrentUser: [{}],
+  listNodes: [ALL],
+  getNode: [{ ref: "m1" }],
+  listClusterVolumes: [{ ...ALL, sizes: true }],
+  listNetworks: [ALL],
+  getNetwork: [{ ref: "shop_back" }],
+  listServices: [ALL],
+  getService: [WEB],
+  listRevisions: [WEB],
+  watchDeployment: [{ stack: "shop", requestId: "" }],
+  listTasks: [ALL],
+  getTask: [{ ref: failed.id }],
+  why: [WEB, { ref: failed.id }],
+  stats: [{ range: { sinceMs: 0, untilMs: 60_000, stepMs: 60_000 }, serviceRefs: [], nodeRefs: [] }],
+  listFiles: [FileKind.SECRET, FileKind.CONFIG].map((kind) => ({ ...ALL, kind, withData: true })),
+  getFile: [{ kind: FileKind.CONFIG, ref: "shop_settings" }],
+  watch: [{ kinds: [], serviceId: "", includePresent: true }],
+};
+
+const PAST = ["getCluster", "listNodes", "getNode", "listNetworks", "listServices", "getService", "listTasks", "why"];
+const LOCAL: Readonly<Record<string, readonly object[]>> = {
+  version: [{}],
+  info: [{}],
+  openPast: [{ atMs: earlierMs }],
+  readPast: [...PAST, "listFiles"].flatMap((method) => {
+    const request = ControlService[method as keyof ControlService].requestSerialize(CONTROL[method]?.[0] as never);
+    return [earlierMs, nowMs - 1].map((atMs) => ({ atMs, method, request }));
+  }),
+  diffPast: [{ sinceMs: 0 }, { sinceMs: earlierMs }],
+};
+
+const EVENTS = `/events?since=1&until=${nowMs / 1_000}`;
+const ROUTE_CALLS: Readonly<Record<string, readonly string[]>> = {
+  "GET /events": [EVENTS, `${EVENTS}&extended=1`],
+  "GET /networks": ["/networks", "/v1.24/networks", "/networks?cluster-view=1"],
+  "GET /networks/{ref}": ["/networks/bridge", "/networks/shop_back?verbose=1"],
+  "GET /secrets/{ref}": ["/secrets/shop_key"],
+  "GET /configs/{ref}": ["/configs/shop_settings"],
+  "GET /nodes/{ref}": ["/nodes/m1"],
+  "GET /services/{ref}": ["/services/shop_web?insertDefaults=1", "/services/shop_web?tsswarm-form=1"],
+  "GET /tasks/{ref}": [`/tasks/${failed.id}`, `/tasks/${failed.id}?tsswarm-form=1`],
+  // It only carries the RPCs.
+  "POST /tsswarm/rpc": [],
+};
+
+function viewable(permissions: Readonly<Record<string, string>>): readonly string[] {
+  return Object.keys(permissions).filter((name) => permissions[name] === "view");
+}
+
+/** Returns the responses as they are sent. A watch is read up to the end of the existing objects. */
+async function rpc<S extends Service>(
+  { service, handlers }: { readonly service: S; readonly handlers: Handlers<S> },
+  { name, input, role }: { readonly name: string; readonly input: object; readonly role: Role },
+): Promise<string> {
+  const { responseSerialize, responseStream } = defined(service[name], name);
+  const over = new AbortController();
+  const answer = invoke(handlers, { name, input, context: { ...as[role], signal: over.signal } });
+  let text = "";
+  for await (const message of (responseStream ? answer : [answer]) as AsyncIterable<{ changes?: readonly object[] }>) {
+    text += `${responseSerialize(message as never).toString("latin1")} `;
+    if (message.changes?.length === 0) break;
+  }
+  over.abort();
+  return text;
+}
+
+/** The markers in all responses, with the calls that returned them. */
+async function markersFor(role: Role): Promise<ReadonlyMap<string, readonly string[]>> {
+  const found = new Map<string, readonly string[]>();
+  const note = (name: string, text: string): void => {
+    const decoded = text.replace(/"Data":"([^"]*)"/g, (_all, data: string) => atob(data));
+    for (const marker of new Set(decoded.match(/(?<=LEAK_)[a-z]+(_[a-z]+)*/g)))
+      found.set(marker, [...(found.get(marker) ?? []), name]);
+  };
+  for (const name of viewable(CONTROL_PERMISSIONS))
+    for (const input of defined(CONTROL[name], `a request for ${name}`))
+      note(name, await rpc({ service: ControlService, handlers: gate.control }, { name, input, role }));
+  for (const name of viewable(LOCAL_PERMISSIONS))
+    for (const input of defined(LOCAL[name], `a request for ${name}`))
+      note(name, await rpc({ service: LocalService, handlers: gate.local }, { name, input, role }));
+  for (const key of viewable(ROUTE_PERMISSIONS)) {
+    const [method = "", path = ""] = key.split(" ");
+    for (const url of ROUTE_CALLS[key] ?? [path]) note(key, await call(role, `${method} ${url}`));
+  }
+  return found;
+}
+
+const OF_STACK = ["args", "check", "command", "config", "env", "form", "health", "lines", "log", "volume"];
+const OF_CLUSTER = [
+  ...["alert", "attached", "default_log", "exec", "image_label", "local_image", "local_network", "local_volume"],
+  ...["login", "manager_token", "mirror", "proxy", "redis", "redis_error", "registry", "standalone", "webhook"],
+  "worker_token",
+];
+
+for (const role of ["viewer", "other"] as const)
+  test(`${role === "viewer" ? "a viewer" : "another stack's deployer"} gets no marker`, async () => {
+    assert.deepEqual(await markersFor(role), new Map());
+  });
+
+test("a deployer gets the markers of their own stack and no others", async () => {
+  assert.deepEqual([...(await markersFor("owner")).keys()].sort(), OF_STACK);
+});
+
+test("an admin gets every marker, and a task's error wherever it is quoted", async () => {
+  const found = await markersFor("admin");
+  assert.deepEqual([...found.keys()].sort(), [...OF_STACK, ...OF_CLUSTER].sort());
+  for (const name of ["getService", "watchDeployment", "why", "watch", "readPast", "GET /events", "GET /tasks"])
+    assert.ok(found.get("health")?.includes(name), name);
+  for (const name of ["listRevisions", "getNetwork", "diffPast"]) assert.ok(found.get("env")?.includes(name), name);
+});
+
+test("event filters match only what the caller sees", async () => {
+  const guesses = { event: ["exec_create: sh -c LEAK_exec"], label: [`reason=${failed.status.error}`] };
+  for (const [key, values] of Object.entries(guesses)) {
+    const target = `GET ${EVENTS}&${filtersQuery({ [key]: values })}`;
+    assert.notEqual(await call("admin", target), "", key);
+    assert.equal(await call("viewer", target), "", key);
+  }
+});
+
+test("a viewer sees the state, with hidden values marked", async () => {
+  const service = await gate.control.getService(WEB, as.viewer);
+  const { args, env, healthcheck, image, mounts } = defined(service.spec?.task?.container, "the container");
+  assert.deepEqual(
+    [image, args, env, healthcheck?.test, mounts[0]?.volumeOptions["o"], service.spec?.labels["team"]],
+    ["web:2", ["<hidden>"], ["PASSWORD=<hidden>", "CERT=<hidden>"], ["CMD-SHELL", "<hidden>"], "<hidden>", "checkout"],
+  );
+  const paused = `update paused due to failure or early termination of task ${failed.id}: task: unhealthy container: <hidden>`;
+  assert.equal((await gate.control.why(WEB, as.viewer)).reason, `the update is paused: ${paused}`);
+  const progress = await Array.fromAsync(gate.control.watchDeployment({ stack: "shop", requestId: "" }, as.viewer));
+  assert.match(progress.at(-1)?.deployment?.reason ?? "", /^service shop_web: .*unhealthy container: <hidden>$/);
+  const events = await call("viewer", `GET ${EVENTS}`);
+  for (const text of ['"Action":"exec_create: <hidden>"', '"Action":"failed"', '"image.new":"web:2"'])
+    assert.ok(events.includes(text), text);
+  assert.match(await call("viewer", "GET /networks/bridge"), /shop_web\.1\.t1/);
+});
+
+test("a viewer's diff names the hidden fields that changed", async () => {
+  const [page] = await Array.fromAsync(gate.local.diffPast({ sinceMs: earlierMs }, as.viewer));
+  const { change, fields } = defined(
+    page?.objects.find(({ type }) => type === "service"),
+    "the service",
+  );
+  assert.equal(change, "changed");
+  for (const line of ["image: web:1 -> web:2", "env[PASSWORD]: <hidden>", "args: <hidden>"])
+    assert.ok(fields.includes(`~ task.container.${line}`), fields.join("\n"));
+});
+
+test("a viewer may not watch the kinds that are for admins", async () => {
+  const watch = gate.control.watch({ kinds: ["webhook"], serviceId: "", includePresent: true }, as.viewer);
+  await assert.rejects(Array.fromAsync(watch), /may not watch the kind webhook: it requires the admin role/);
+});
