@@ -28,7 +28,7 @@ import { ShutdownNotice } from "./shutdown-notice.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFollower, runSession } from "./session.ts";
 import { Streams } from "./streams.ts";
-import { type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";
+import { type ServeApi, type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";
 
 /** Session retry delays, the same as SwarmKit's. */
 const BACKOFF_FIRST_MS = 100;
@@ -71,6 +71,8 @@ export interface AgentOptions {
   readonly volumes?: VolumeFollower;
   /** Serves this node's resource usage. */
   readonly stats?: ServeStats;
+  /** Serves connections to this node's Docker API that the leader relays. */
+  readonly api?: ServeApi | undefined;
   /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
@@ -114,7 +116,7 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const serves = { probe, receiveImage, stats: options.stats, volumes: options.volumes?.serve };
+    const serves = { probe, receiveImage, api: options.api, stats: options.stats, volumes: options.volumes?.serve };
     this.#worker = new TaskSupervisor({
       executor,
       journal,

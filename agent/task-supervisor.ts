@@ -10,7 +10,7 @@ import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { FiguresOpen } from "../proto/gen/figures.ts";
-import type { CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
+import type { ApiOpen, CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import type { VolumesOpen } from "../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { dataMountsOf } from "../proto/model/volume/storage.ts";
@@ -29,6 +29,12 @@ export type ServeProbe = (
   signal: AbortSignal,
 ) => AsyncIterable<StreamFrame>;
 
+export type ServeApi = (
+  open: ApiOpen,
+  input: AsyncIterable<StreamFrame>,
+  signal: AbortSignal,
+) => AsyncIterable<StreamFrame>;
+
 export type ServeImage = (open: ImageOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
 export type ServeStats = (open: FiguresOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
@@ -43,6 +49,8 @@ export interface TaskSupervisorOptions {
   readonly probe?: ServeProbe | undefined;
   /** Receives an image from other nodes. If absent, this node accepts none. */
   readonly receiveImage?: ServeImage | undefined;
+  /** If absent, this node's Docker API cannot be reached through a manager. */
+  readonly api?: ServeApi | undefined;
   /** If absent, this node serves no stats. */
   readonly stats?: ServeStats | undefined;
   /** If absent, this node does not list its volumes. */
@@ -162,6 +170,7 @@ export class TaskSupervisor {
    * task.
    */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
+    if (open.kind?.$case === "api") return this.#api(open.kind.value, input, signal);
     if (open.kind?.$case === "capsules") return this.#capsules(open.kind.value);
     if (open.kind?.$case === "probe") return this.#probe(open.kind.value, input, signal);
     if (open.kind?.$case === "image") return this.#receiveImage(open.kind.value, signal);
@@ -170,6 +179,12 @@ export class TaskSupervisor {
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw new SwarmError("NotFound", `task ${open.taskId} is not on this node`);
     return entry.manager.stream(open, input, signal);
+  }
+
+  #api(open: ApiOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
+    const { api } = this.#options;
+    if (api === undefined) throw new SwarmError("Unavailable", "this node is shutting down and serves no API");
+    return api(open, input, signal);
   }
 
   #probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {

@@ -45,6 +45,7 @@ export type { MapElement } from "./network/nftables.ts";
 export { detachTmpfs, disableCoreDumps, mountPrivateTmpfs } from "./memory.ts";
 export { type HeldSocket, SocketHolder, closeSocketsExcept, copySocket, hasSocket } from "./socket-holder.ts";
 export type { OpenedSockets } from "./network/sockets.ts";
+export { socketPair } from "./socket-pair.ts";
 export { socketPath } from "./socket-path.ts";
 export { hasUnreadBytes, setSendQueueSize } from "./socket-queue.ts";
 export { sdNotify } from "./notify.ts";

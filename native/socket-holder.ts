@@ -4,19 +4,14 @@
 
 import { closeSync, readdirSync, statSync } from "node:fs";
 import { Socket } from "node:net";
-import { check, libc } from "./ffi.ts";
+import { libc } from "./ffi.ts";
 import { launch, reap } from "./launch.ts";
+import { descriptorPair } from "./socket-pair.ts";
 
-const socketpair = libc<(family: number, type: number, protocol: number, fds: number[]) => number>(
-  "int socketpair(int family, int type, int protocol, _Out_ int *fds)",
-);
 const syscall = libc<(number: number, first: number, second: number, third: number) => number>(
   "long syscall(long number, long first, long second, long third)",
 );
 
-const AF_UNIX = 1;
-/** SOCK_STREAM and SOCK_CLOEXEC. */
-const STREAM = 1 | 0o2000000;
 /** These numbers are the same on every architecture. */
 const SYSCALL = { PIDFD_OPEN: 434, PIDFD_GETFD: 438 } as const;
 /** Nothing is ever written to the shell's input, so `read` returns when the other end is closed. */
@@ -44,9 +39,7 @@ export class SocketHolder {
   #state: "waiting" | "cancelled" | "released" | "exited" = "waiting";
 
   static start({ command, fds, logPath, onLost }: SocketHolderOptions): SocketHolder {
-    const pair = [0, 0];
-    check(socketpair(AF_UNIX, STREAM, 0, pair), "creating a socket pair");
-    const [ours = -1, theirs = -1] = pair;
+    const [ours, theirs] = descriptorPair();
     try {
       const shell = { path: "/bin/sh", args: ["sh", "-c", SCRIPT, "tsswarm-holder", logPath, ...command] } as const;
       const pid = launch(shell, [[theirs, 0], ...fds.map((fd) => [fd, fd] as const)], true);

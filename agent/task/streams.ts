@@ -48,6 +48,7 @@ export async function* serveStream(
       yield* serveLogs(kind.value, source, signal);
       yield { frame: { $case: "exit", value: { code: 0 } } };
       return;
+    case "api":
     case "capsules":
     case "figures":
     case "volumes":

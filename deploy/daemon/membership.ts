@@ -33,6 +33,7 @@ import { openImageListener } from "./image-listener.ts";
 import type { DaemonContext } from "./components.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
 import type { RemoteApi } from "./remote/api.ts";
+import { serveRelayed } from "./remote/relayed.ts";
 
 export interface MembershipOptions extends DaemonContext {
   readonly components: AgentComponents;
@@ -66,7 +67,7 @@ export class Membership {
   #closeImages: () => Promise<void> = () => Promise.resolve();
 
   private constructor(options: MembershipOptions) {
-    const { addresses, clock, identity, logger, components, part, random } = options;
+    const { addresses, api, clock, identity, logger, components, part, random } = options;
     this.#options = options;
     this.identity = identity;
     this.#addresses = addresses;
@@ -94,6 +95,7 @@ export class Membership {
           close: () => channel.close(),
         };
       },
+      api: api && ((open, input, signal) => serveRelayed(api, { open, input }, signal)),
       stats: (open, signal) => this.#stats.serve(open, signal),
       executor: components.executor,
       networks: components.clusterNetworks,

@@ -6,6 +6,7 @@ import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
 import { NetworkDoctor } from "./doctor/doctor.ts";
+import { dialNode } from "./streams/dial-node.ts";
 import { type TaskStreams, exec } from "./streams/exec.ts";
 import { getFile, listFiles } from "./secrets/read.ts";
 import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
@@ -151,6 +152,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     watch: (request, context) => watch(store, request, context),
     logs: (request, context) => logs(deps, request, context),
+    dialNode: (requests, context) => dialNode(deps, requests, context),
     exec: (requests, context) => exec(deps, requests, context),
   };
 }

@@ -68,4 +68,5 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   watch: "view",
   logs: "deploy",
   exec: "deploy",
+  dialNode: "admin",
 };

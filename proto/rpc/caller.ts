@@ -7,8 +7,8 @@ const USER_LENGTH_MAX = 128;
 
 /** Only root can use the Unix socket. TLS callers are identified by their certificate, or are anonymous. */
 export type Caller =
-  /** `user` is only recorded and grants no permissions. Absent means root. */
-  | { readonly kind: "local"; readonly user?: string }
+  /** `user` is only recorded and grants no permissions. Absent means root. A relayed caller came through the leader. */
+  | { readonly kind: "local"; readonly user?: string; readonly isRelayed?: true }
   /** Proved that it holds the key. `name` is from its certificate. Each call looks the key up in the store. */
   | { readonly kind: "user"; readonly name: string; readonly keyHash: string; readonly addr: string }
   | { readonly kind: "anonymous"; readonly addr: string }

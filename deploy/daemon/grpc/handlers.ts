@@ -12,7 +12,7 @@ import {
   type RestoreUpload,
   VersionResponse,
 } from "../../../proto/gen/local.ts";
-import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
@@ -52,9 +52,13 @@ export function localHandlers(
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),
     info: () => node.info(),
-    swarmInit: (request, { signal }) => withKernelWarning(node.init(request, signal)),
+    swarmInit: async (request, { caller, signal }) => {
+      if (request.forceNewCluster) requireOwnConnection(caller, "swarm init --force-new-cluster");
+      return await withKernelWarning(node.init(request, signal));
+    },
     swarmJoin: (request, { signal }) => withKernelWarning(node.join(request, signal)),
-    swarmLeave: async ({ force }, { signal }) => {
+    swarmLeave: async ({ force }, { caller, signal }) => {
+      requireOwnConnection(caller, "swarm leave");
       await node.leave({ force }, signal);
       return {};
     },
@@ -74,6 +78,15 @@ export function localHandlers(
       yield await node.restore({ header, backup }, signal);
     },
   };
+}
+
+/** These commands close the connections that come through the cluster, which would cancel them halfway. */
+function requireOwnConnection(caller: Caller, command: string): void {
+  if (caller.kind === "local" && caller.isRelayed !== true) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `\`tsswarm ${command}\` would close the connection that it runs on: run it on the node itself, or with -H ssh://root@NODE`,
+  );
 }
 
 /** Splits a restore upload into its header and the backup data that follows. */

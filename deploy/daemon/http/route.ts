@@ -1,6 +1,7 @@
 // The types of Docker Engine API routes and their dependencies. Routes only translate. The engine and the managers make
 // the decisions.
 
+import type { Socket } from "node:net";
 import type { AgentComponents } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -13,6 +14,7 @@ import type { Gate } from "../access/gate.ts";
 import type { RouteKey } from "../access/route-permissions.ts";
 import type { DaemonOptions } from "../options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
+import type { Peer } from "./server/peer.ts";
 import type { ApiRequest } from "./server/request.ts";
 
 /** Handlers are called in-process with the request as their context: `control.getCluster({}, request)`. */
@@ -25,7 +27,9 @@ export interface Backend {
   /** Does no I/O. */
   readonly role: () => "none" | "worker" | "manager";
   /** Undefined on a node that is not a manager. */
-  readonly manager: () => EventSource | undefined;
+  readonly manager: () => (EventSource & { readonly nodeId: string }) | undefined;
+  /** Serves another connection to this API. */
+  readonly acceptAs: (socket: Socket, peer: Peer) => void;
   readonly options: DaemonOptions;
   readonly clock: Clock;
   readonly logger: Logger;

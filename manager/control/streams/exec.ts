@@ -74,6 +74,8 @@ function checkOpen(open: StreamOpen): StreamOpen {
       throw fieldError("open.image", "images are sent with the SendImage call");
     case "volumes":
       throw fieldError("open.volumes", "volumes are listed with the ListClusterVolumes call");
+    case "api":
+      throw fieldError("open.api", "a node's API is reached with the DialNode call");
     case undefined:
       throw fieldError("open", "the first frame must specify exec or attach");
   }
@@ -94,7 +96,7 @@ function checkSize({ columns, rows }: TerminalSize): void {
 }
 
 /** After the first frame, a client may send only input, end of input and terminal resizes. */
-async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator<StreamFrame, void, undefined> {
+export async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator<StreamFrame, void, undefined> {
   for (let next = await frames.next(); next.done !== true; next = await frames.next()) {
     const { frame } = next.value;
     switch (frame?.$case) {

@@ -34,8 +34,9 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
     accept: (socket) => server.accept(socket),
   });
   linkSockets({ rpc: options.socket, api: options.api.sockets[0] });
+  const acceptAs: Backend["acceptAs"] = (socket, peer) => server.acceptAs(socket, peer);
   return {
-    acceptAs: (socket, peer) => server.acceptAs(socket, peer),
+    acceptAs,
     async authenticate(caller, signal) {
       const { gate } = await abortable(ready.promise, signal);
       const context: CallContext = { caller, signal };
@@ -47,7 +48,7 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
       }
     },
     async run(deps, signal) {
-      const backend = { ...deps, options, clock, logger };
+      const backend = { ...deps, acceptAs, options, clock, logger };
       ready.resolve(backend);
       await aborted(signal);
       listeners.close();

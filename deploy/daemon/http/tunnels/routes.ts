@@ -2,8 +2,10 @@
 // kind of connection.
 
 import type { Routes } from "../route.ts";
+import { dialNode } from "./dial.ts";
 import { serveRpc } from "./rpc.ts";
 
 export const TUNNEL_ROUTES: Routes = {
   "POST /tsswarm/rpc": serveRpc,
+  "POST /tsswarm/nodes/{ref}/dial": dialNode,
 };

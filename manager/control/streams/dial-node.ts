@@ -1,0 +1,45 @@
+// Connects a client to a node's Docker API through the node's agent. The client gets full access to that node.
+
+import { abortable } from "../../../proto/base/abort.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Store } from "../../store/store.ts";
+import { authorOf } from "../author.ts";
+import { type NodeDeps, findNode } from "../nodes/nodes.ts";
+import { fieldError } from "../validate/fields.ts";
+import { type TaskStreams, checkedInput } from "./exec.ts";
+
+const DIAL_LEVEL = 3;
+
+export async function* dialNode(
+  deps: Pick<NodeDeps, "members"> & { readonly store: Store; readonly streams: TaskStreams },
+  requests: AsyncIterable<StreamFrame>,
+  context: CallContext,
+): AsyncGenerator<StreamFrame, void, undefined> {
+  const frames = requests[Symbol.asyncIterator]();
+  const first = await abortable(frames.next(), context.signal);
+  const kind = first.done !== true && first.value.frame?.$case === "open" ? first.value.frame.value.kind : undefined;
+  if (kind?.$case !== "api") throw fieldError("open", "the first frame must name a node");
+  const view = deps.store.view();
+  const node = findNode(view, kind.value.node);
+  const name = nodeName(node);
+  if (node.status.state === NodeStatus_State.DOWN)
+    throw new SwarmError("Unavailable", `node ${name} is down; see \`tsswarm node ls\``);
+  const version = node.description.engineVersion;
+  if (version !== "" && levelOfVersion(version) < DIAL_LEVEL)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `node ${name} runs tsswarm ${version}, and reaching it through a manager needs ${firstReleaseOfLevel(DIAL_LEVEL)} or later: upgrade it, or run the command on that node`,
+    );
+  const value = { node: node.id, user: authorOf(view, context, deps.members()) };
+  const open: StreamOpen = { taskId: "", kind: { $case: "api", value } };
+  yield* deps.streams.connect(
+    { nodeId: node.id, nodeName: name },
+    { open, input: checkedInput(frames) },
+    context.signal,
+  );
+}
