@@ -99,6 +99,7 @@ export const PARTS: readonly Part[] = [
         "image/image-peers.test.ts": "ten nodes transfer images over TLS",
         "agent/stats/stats.test.ts": "stores more than a week of stats",
         "task/capsules.test.ts": "writes more than a thousand capsules",
+        "packaging/client-package.test.ts": "packs and installs the client package",
         "packaging/package.test.ts": "packs and installs the npm package",
         "orchestrator/disconnect.test.ts": "many random disconnects",
         "http/build-session.test.ts": "fills sockets in both directions",

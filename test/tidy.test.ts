@@ -278,7 +278,7 @@ const LAYERS: readonly Layer[] = [
  * imported by a test does not count.
  */
 const PROGRAMS =
-  /^(deploy\/(cli\/(start|main)|daemon\/main|packaging\/(demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/(cli\/(start|main)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|sim\/main\.ts)$/;
 

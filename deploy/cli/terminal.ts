@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Context } from "./context.ts";
+import { IS_WINDOWS } from "./host-files.ts";
 
 /** A terminal of unknown size reports 0. */
 export function terminalSize(context: Context): { columns: number; rows: number } {
@@ -26,7 +27,7 @@ export function checkTerminal(context: Context, wanted: { readonly tty: boolean;
 export function makeRaw({ stdin }: Context): void {
   stdin.setRawMode?.(true);
   // Node's raw mode leaves output processing on, which would add a carriage return to each line feed.
-  spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"] });
+  if (!IS_WINDOWS) spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"] });
 }
 
 export function releaseInput({ stdin }: Context): void {

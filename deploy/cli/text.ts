@@ -1,12 +1,14 @@
 // Validates user text from files and arguments as UTF-8. Other encodings would be silently garbled, so they are
 // rejected with the location and the likely encoding.
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { VALUES_MAX } from "../../proto/base/value-limit.ts";
 import { readBounded } from "./small-files.ts";
 
 const REPLACEMENT = "\uFFFD";
+/** Without it, a replacement character that the user typed cannot be told from an invalid byte. */
+const ARGUMENTS = "/proc/self/cmdline";
 
 /**
  * Returns a file's lines without a byte-order mark or line endings. Throws InvalidArgument naming the flag and the
@@ -55,7 +57,7 @@ function isUtf16(bytes: Buffer): boolean {
  */
 export function checkArgumentEncoding(words: readonly string[]): void {
   const strange = words.find((word) => word.includes(REPLACEMENT));
-  if (strange === undefined || isUtf8(readFileSync("/proc/self/cmdline"))) return;
+  if (strange === undefined || (existsSync(ARGUMENTS) && isUtf8(readFileSync(ARGUMENTS)))) return;
   throw new SwarmError(
     "InvalidArgument",
     `${JSON.stringify(strange)} is not UTF-8: type it in a terminal whose character encoding is UTF-8`,

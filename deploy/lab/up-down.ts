@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { DEMO_IMAGE } from "../packaging/demo-image/path.ts";
+import { demoImage } from "../packaging/demo-image/path.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
 import { createSwitch, connectNode, removeNamespaces } from "./network.ts";
@@ -20,7 +20,7 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   try {
     await startNodes(lab, signal);
     await formCluster(lab, signal);
-    for (const node of lab.nodes) await loadImage(lab, node, DEMO_IMAGE, signal);
+    for (const node of lab.nodes) await loadImage(lab, node, demoImage(), signal);
   } catch (error) {
     await labDown(lab, AbortSignal.timeout(60_000));
     throw error;

@@ -65,8 +65,9 @@ async function writeTemporary(path: string, content: Content, options: AtomicOpt
   }
 }
 
-/** Makes a directory's entries durable. */
+/** Makes a directory's entries durable. Windows, where only the CLI runs, cannot do that. */
 export async function syncDirectory(path: string): Promise<void> {
+  if (process.platform === "win32") return;
   const handle = await open(path, "r");
   try {
     await handle.sync();

@@ -1,9 +1,14 @@
-// Converts between signal names and numbers.
+// Converts between signal names and the numbers that Linux uses, also in a CLI on another system.
 
-import { constants } from "node:os";
 import { SwarmError } from "./errors.ts";
 
-const NUMBERS = new Map<string, number>(Object.entries(constants.signals));
+/** In order, starting at 1. A number is displayed with its last name. */
+const LINUX =
+  "HUP INT QUIT ILL TRAP ABRT/IOT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG " +
+  "XCPU XFSZ VTALRM PROF WINCH IO/POLL PWR SYS";
+const NUMBERS = new Map<string, number>(
+  LINUX.split(" ").flatMap((names, index) => names.split("/").map((name) => [`SIG${name}`, index + 1] as const)),
+);
 const NAMES = new Map([...NUMBERS].map(([name, number]) => [number, name]));
 const LARGEST = 64;
 

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { containersTool } from "../build/support/podman.ts";
@@ -47,7 +47,7 @@ export const bench: Bench = (signal) =>
   );
 
 async function steps(ours: ApiClient, docker: Docker, signal: AbortSignal): Promise<readonly BenchRow[]> {
-  await docker.run(["load", "--input", DEMO_IMAGE], signal);
+  await docker.run(["load", "--input", demoImage()], signal);
   const both = [ours, new ApiClient(docker.socket)];
   const rivals = (lines: string, usesCache: boolean): ((round: number) => Promise<number>)[] => {
     const tar = writeTar([{ path: "Dockerfile", data: Buffer.from(FROM + lines) }, { path: "a" }, { path: "b" }]);

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
-import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient } from "../support/api-client.ts";
 import type { Bench } from "./main.ts";
@@ -40,7 +40,7 @@ export const bench: Bench = (signal) =>
   );
 
 async function compare(both: Both): Promise<readonly BenchRow[]> {
-  assert.equal((await both[1].api.call("POST /images/load", readFileSync(DEMO_IMAGE))).status, 200);
+  assert.equal((await both[1].api.call("POST /images/load", readFileSync(demoImage()))).status, 200);
   const rows = [await timed("run --rm true", both, runRemoving), await timed("run true, then rm", both, runThenRemove)];
   for (const { api } of both) await api.ok(`POST /containers/${await runIdle(api)}/rename?name=idle`);
   rows.push(await timed("exec true", both, exec));

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -70,7 +70,7 @@ async function deploys(
 ): Promise<BenchRow> {
   const api = new ApiClient(docker.socket);
   execFileSync("nsenter", [`--net=/proc/${docker.pid}/ns/net`, "ip", "link", "set", "lo", "up"]);
-  await docker.run(["load", "--input", DEMO_IMAGE], signal);
+  await docker.run(["load", "--input", demoImage()], signal);
   await docker.run(["swarm", "init", "--advertise-addr", "127.0.0.1"], signal);
   const { Id: image } = await api.ok<{ Id: string }>(`GET /images/${IMAGE}/json`);
   const ours: Cluster = {

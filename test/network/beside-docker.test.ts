@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { delimiter, dirname } from "node:path";
 import { test } from "node:test";
-import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { cgroupRoot, labNodePaths } from "../../deploy/lab/lab.ts";
 import { DEMO, NetworkProbes, urlOf } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -67,7 +67,7 @@ test("a tsswarm cluster and a Docker swarm on the same nodes", async (t) => {
   const [m1, w1] = await Promise.all([HostPrograms.open(lab, "m1"), HostPrograms.open(lab, "w1")]);
   t.after(() => Promise.all([m1.close(), w1.close()]));
   const [stopDockerd] = await Promise.all([startDockerd(m1, "m1"), startDockerd(w1, "w1")]);
-  await Promise.all([m1, w1].map((host) => host.sh(`docker load --input ${DEMO_IMAGE}`)));
+  await Promise.all([m1, w1].map((host) => host.sh(`docker load --input ${demoImage()}`)));
   await w1.sh(`docker swarm init --advertise-addr ${lab.address("w1")}`);
   const token = (await w1.sh("docker swarm join-token -q worker")).trim();
   await m1.sh(`docker swarm join --advertise-addr ${lab.address("m1")} --token ${token} ${lab.address("w1")}`);

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { hostname } from "node:os";
 import { test } from "node:test";
-import { DEMO_IMAGE } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Docker } from "../bench/support/docker.ts";
 import { bound } from "../cluster/support/timeouts.ts";
@@ -113,7 +113,7 @@ test("dockerd answers as the table says", () =>
       const api = new ApiClient(docker.socket);
       execFileSync("nsenter", [`--net=/proc/${docker.pid}/ns/net`, "ip", "link", "set", "lo", "up"]);
       const command = (words: readonly string[]): Promise<number> => docker.run(words, bound());
-      await command(["load", "--input", DEMO_IMAGE]);
+      await command(["load", "--input", demoImage()]);
       await command(["swarm", "init", "--advertise-addr", "127.0.0.1"]);
       // Use the image ID to avoid a registry lookup.
       const { Id: image } = await api.ok<{ Id: string }>(`GET /images/${DEMO}/json`);

@@ -12,10 +12,13 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import type { Context } from "../context.ts";
+import { IS_WINDOWS } from "../host-files.ts";
 import { labelsOf } from "../options.ts";
 import { bytesOf, requireProvided } from "./session.ts";
 import { splitCommas } from "./values.ts";
 
+/** On Windows, an agent listens on a named pipe. */
+const PIPES = "\\\\.\\pipe\\";
 /** The script stops the agent when its stdin closes, which also happens if the CLI is killed. */
 const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';
 
@@ -27,7 +30,12 @@ export async function sshHandlers(
 ): Promise<readonly Handler[]> {
   const sockets = new Map<string, string>();
   for (const [id, written] of Object.entries(labelsOf(given))) {
-    const paths = splitCommas([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
+    const location = written || (context.env["SSH_AUTH_SOCK"] ?? (IS_WINDOWS ? `${PIPES}openssh-ssh-agent` : ""));
+    if (IS_WINDOWS && location.startsWith(PIPES)) {
+      sockets.set(id, location);
+      continue;
+    }
+    const paths = splitCommas([location]).map((path) => resolve(path));
     const [first] = paths;
     if (first === undefined)
       throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or use --ssh ${id}=KEYFILE`);
@@ -51,6 +59,7 @@ export async function sshHandlers(
 }
 
 async function agentWith({ env, signal }: Context, keys: readonly string[], held: DisposableStack): Promise<string> {
+  if (IS_WINDOWS) throw invalid("--ssh cannot load key files on Windows: add them with ssh-add, and use --ssh default");
   const child = spawn("ssh-agent", ["sh", "-c", HOLD_KEYS, "sh", ...keys], { env });
   await once(child, "spawn").catch(() => {
     throw invalid(

@@ -1,6 +1,7 @@
 // Errors of the client, the same on both transports.
 
 import { type ErrorCode, SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { NO_DAEMON_ADVICE } from "./no-daemon.ts";
 
 /** An error that the daemon reported. The CLI prints it after "Error response from daemon: ". */
 export function daemonError(
@@ -13,6 +14,6 @@ export function daemonError(
 
 export function cannotConnect(path: string, cause: unknown): SwarmError {
   const isDenied = errorText(cause).includes("EACCES");
-  const advice = isDenied ? "permission denied: run it as root" : "Is the tsswarm daemon (tsswarmd) running?";
+  const advice = isDenied ? "permission denied: run it as root" : NO_DAEMON_ADVICE;
   return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, { cause });
 }

@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload, type ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
-import { DEMO_IMAGE } from "../../packaging/demo-image/path.ts";
+import { demoImage } from "../../packaging/demo-image/path.ts";
 import { type Context, print } from "../context.ts";
 import { addUnsupportedFlags, collect, validatedBy } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";
@@ -23,7 +23,7 @@ export function addLoad(command: Command, context: Context): void {
     .action(async (options: { input?: string; quiet?: boolean; demo?: boolean }) => {
       if (options.demo === true && options.input !== undefined)
         throw new SwarmError("InvalidArgument", "--demo and --input cannot be used together");
-      const file = options.demo === true ? DEMO_IMAGE : options.input;
+      const file = options.demo === true ? demoImage() : options.input;
       if (file === undefined && context.stdin.isTTY === true) {
         throw new SwarmError(
           "InvalidArgument",

@@ -1,14 +1,11 @@
 // `tsswarm system shutdown`: stops this node's containers before the host shuts down. tsswarm-shutdown.service runs it.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { join } from "node:path";
 import type { Command } from "commander";
 import { systemClock } from "../../../proto/base/clock.ts";
-import { type DaemonArguments, SHUTDOWN_VARIABLE, isStillRunning } from "../../../proto/base/daemon-arguments.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { BIN_DIR } from "../../lab/process.ts";
+import { isStillRunning } from "../../../proto/base/daemon-arguments.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
+import { runDaemon } from "./run-daemon.ts";
 
 /** Longer than the daemon's own limits. */
 const TIMEOUT_MS = 24 * 60_000;
@@ -36,23 +33,9 @@ async function stopContainers(context: Context): Promise<void> {
       if (saved === undefined || waitedMs >= STARTUP_MS_MAX) throw error;
       if (!isStillRunning(saved)) {
         warn(context, "The daemon is not running; starting it to stop the containers.");
-        return runDaemon(context, saved);
+        return runDaemon(context, saved, TIMEOUT_MS);
       }
     }
     await systemClock.sleep(RETRY_MS, signal);
   }
-}
-
-async function runDaemon(context: Context, { args, cwd, env }: DaemonArguments): Promise<void> {
-  const daemon = spawn(join(BIN_DIR, "tsswarmd"), args, {
-    cwd,
-    env: { ...context.env, ...env, [SHUTDOWN_VARIABLE]: "1" },
-    stdio: ["ignore", "ignore", "pipe"],
-    timeout: TIMEOUT_MS,
-    killSignal: "SIGKILL",
-  });
-  daemon.stderr.pipe(context.stderr, { end: false });
-  await once(daemon, "close");
-  if (daemon.exitCode !== 0)
-    throw new SwarmError("Unavailable", "tsswarmd failed to stop the containers; see its messages above");
 }

@@ -54,7 +54,7 @@ export function variableAt(at: SourceLocation | undefined, name: string, reading
 
 /** Absolute paths are unchanged, and "~" is the user's home directory. */
 export function absolutePath(path: string, { directory, env }: ReadContext): string {
-  const home = env["HOME"];
+  const home = env["HOME"] ?? env["USERPROFILE"];
   if (path.startsWith("~") && home !== undefined) return join(home, path.slice(1));
   return path.startsWith("/") ? path : resolve(directory, path);
 }

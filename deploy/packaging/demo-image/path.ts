@@ -3,6 +3,7 @@
 import { fileURLToPath } from "node:url";
 
 /** The archive in dist/, whether this code runs from source or from the bundle. */
-export const DEMO_IMAGE: string = fileURLToPath(
-  new URL(import.meta.url.endsWith(".ts") ? "../../../dist/demo-image.tar" : "demo-image.tar", import.meta.url),
-);
+export function demoImage(): string {
+  const path = import.meta.url.endsWith(".ts") ? "../../../dist/demo-image.tar" : "demo-image.tar";
+  return fileURLToPath(new URL(path, import.meta.url));
+}

@@ -15,11 +15,19 @@ export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 
 /** Returns the licenses of everything in the bundle at `dist`. `debian` covers its static binaries. */
 export function licensesOfBundle(dist: string, debian: readonly LicenseNotice[]): string {
-  const all = [
-    ...bundledPackages(dist).map(({ dir, files }) => readLicense(dir, files)),
+  return formatAll([
+    ...bundledPackages(sourcesOf(dist)).map(({ dir, files }) => readLicense(dir, files)),
     ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir, [])),
     ...debian,
-  ];
+  ]);
+}
+
+/** Returns the licenses of the npm packages that a bundle's source files belong to. */
+export function licensesOfSources(sources: readonly string[]): string {
+  return formatAll(bundledPackages(sources).map(({ dir, files }) => readLicense(dir, files)));
+}
+
+function formatAll(all: readonly LicenseNotice[]): string {
   const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
   return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${formatLicenses(unique)}`;
 }
@@ -35,20 +43,24 @@ interface BundledPackage {
   readonly files: readonly string[];
 }
 
-/** Finds the bundled packages from the source maps. */
-function bundledPackages(dist: string): readonly BundledPackage[] {
+/** Reads the source maps. */
+function sourcesOf(dist: string): readonly string[] {
   const maps = readdirSync(dist).filter((name) => name.endsWith(".map"));
   const sources = maps.flatMap(
     (name) => (JSON.parse(readFileSync(join(dist, name), "utf8")) as { readonly sources: readonly string[] }).sources,
   );
+  return sources.map((source) => join(BUILT_IN, source));
+}
+
+function bundledPackages(sources: readonly string[]): readonly BundledPackage[] {
   const files = Map.groupBy(
-    [...new Set(sources)].map((source) => join(BUILT_IN, source)).sort(),
+    [...new Set(sources)].sort(),
     (file) => /^.*\/node_modules\/(@[^/]+\/)?[^/@.][^/]*(?=\/)/.exec(file)?.[0],
   );
   // Drops tsswarm's own files, which belong to no package.
   files.delete(undefined);
   if (files.size === 0)
-    throw new SwarmError("FailedPrecondition", `cannot list the bundled packages: ${dist} has no source maps`);
+    throw new SwarmError("FailedPrecondition", "cannot list the bundled packages: the bundle has no source maps");
   return [...files].map(([dir = "", own]) => ({ dir, files: own }));
 }
 

@@ -1,6 +1,6 @@
 // A lab with one standalone node, the demo images and a Docker API client.
 
-import { DEMO_IMAGE } from "../../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../../deploy/packaging/demo-image/path.ts";
 import { loadImage } from "../../../deploy/lab/cluster.ts";
 import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { startNodes } from "../../../deploy/lab/up-down.ts";
@@ -20,7 +20,7 @@ export async function openStandaloneNode(name: string): Promise<StandaloneNode> 
     workers: 0,
     up: async (plan) => {
       await startNodes(plan, bound());
-      await loadImage(plan, nodeOf(plan, "m1"), DEMO_IMAGE, bound());
+      await loadImage(plan, nodeOf(plan, "m1"), demoImage(), bound());
     },
   });
   return { lab, api: new ApiClient(labNodePaths(lab.lab.name, "m1").socket) };

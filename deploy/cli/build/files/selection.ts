@@ -2,9 +2,10 @@
 // were the root.
 
 import { lstatSync, readdirSync, readlinkSync } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import type { IgnoreMatcher } from "../../../../proto/parse/dockerignore.ts";
 import { compileGlob, hasWildcards } from "../../../../proto/parse/path-pattern.ts";
+import { isHostName, linuxPath } from "../../host-files.ts";
 
 const LINKS_MAX = 40;
 
@@ -30,14 +31,15 @@ export function selectPaths(root: string, patterns: readonly string[], ignore: I
   const enter = (from: PathNode, name: string, links = { left: LINKS_MAX }): PathNode | undefined => {
     if (name === "" || name === ".") return from;
     if (name === "..") return from.parent ?? top;
-    const path = join(from.path, name);
+    if (!isHostName(name)) return undefined;
+    const path = posix.join(from.path, name);
     const stat = ignore.skipsDir(path) || !isDirectory(from) ? undefined : statOf(path);
     if (stat === undefined) return undefined;
     const entry = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, PathNode>(), path, parent: from };
     from.inside.set(name, entry);
     if (!stat.isSymbolicLink()) return entry;
     if (links.left-- === 0) return undefined;
-    const target = readlinkSync(join(root, path));
+    const target = linuxPath(readlinkSync(join(root, path)));
     return target
       .split("/")
       .reduce<PathNode | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);

@@ -7,6 +7,7 @@ import { errorText, invalid } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
 import type { OfferedEntry } from "../../../../proto/buildkit/send-directory.ts";
 import { type IgnoreMatcher, compileIgnore } from "../../../../proto/parse/dockerignore.ts";
+import { linuxMode, linuxPath } from "../../host-files.ts";
 import { type PathSelection, selectPaths } from "./selection.ts";
 
 export type DirectoryLister = (
@@ -59,7 +60,7 @@ function namesIn({ root, ignore }: Walk, prefix: string): string[] {
 
 function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): OfferedEntry {
   const file = `${root}/${path}`;
-  let linkPath = found.isSymbolicLink() ? fs.readlinkSync(file) : "";
+  let linkPath = found.isSymbolicLink() ? linuxPath(fs.readlinkSync(file)) : "";
   if (found.isFile() && found.nlink > 1n) {
     const inode = `${found.dev}:${found.ino}`;
     linkPath = linked.get(inode) ?? "";
@@ -68,7 +69,7 @@ function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): O
   const sizeBytes = found.isFile() ? Number(found.size) : 0;
   const stat = {
     path,
-    mode: goMode(Number(found.mode)),
+    mode: goMode(linuxMode(Number(found.mode))),
     sizeBytes,
     mtimeNs: String(found.mtimeNs),
     linkPath,

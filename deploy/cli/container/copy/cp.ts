@@ -1,13 +1,14 @@
 // `tsswarm cp`: copies files between a container and the host, or a tar archive on stdin or stdout.
 
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { dirname, posix, resolve } from "node:path";
 import type { Command } from "commander";
 import { SwarmError, isSwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
+import { linuxPath } from "../../host-files.ts";
 import { pack } from "./pack.ts";
-import { type CopySide, denotesDirectory, targetOf } from "./target.ts";
+import { type CopySide, denotesDirectory, inContainer, targetOf } from "./target.ts";
 
 interface CopyFlags {
   readonly archive?: boolean;
@@ -22,8 +23,6 @@ interface Copy extends CopyFlags {
   readonly counted: (archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 }
 
-/** A host path that contains a colon must start with "/" or ".". */
-const IN_CONTAINER = /^([^./:][^:]*):(.*)$/s;
 /** The directory bit of Go's file modes, which the API uses. */
 const DIRECTORY_BIT = 2 ** 31;
 
@@ -35,7 +34,7 @@ export function addCp(command: Command, context: Context): void {
     .option("-L, --follow-link", "Follow SRC if it is a symbolic link")
     .option("-q, --quiet", "Do not print the copied size")
     .action(async (from: string, to: string, flags: CopyFlags) => {
-      const [source, target] = [IN_CONTAINER.exec(from), IN_CONTAINER.exec(to)];
+      const [source, target] = [inContainer(from), inContainer(to)];
       if (source !== null && target !== null) throw invalid("copying between containers is not supported");
       const [, container, inside = ""] = source ?? target ?? [];
       if (container === undefined) throw invalid("must specify at least one container source");
@@ -48,7 +47,7 @@ export function addCp(command: Command, context: Context): void {
           yield piece;
         }
       };
-      const copy = { ...flags, container, inside, counted, outside: source === null ? from : to };
+      const copy = { ...flags, container, inside, counted, outside: linuxPath(source === null ? from : to) };
       await (source === null ? copyIn : copyOut)(context, copy);
       if (flags.quiet !== true && to !== "-" && context.stdout.isTTY === true)
         warn(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
@@ -93,7 +92,7 @@ async function copyIn(context: Context, copy: Copy): Promise<void> {
   if (from.kind === "absent") throw new SwarmError("NotFound", `${from.path}: no such file or directory`);
   const path = targetOf({ from, to });
   if (to.kind === "folder" && path === to.path) return put(path, pack({ path: from.path, name: "" }));
-  return put(dirname(path), pack({ path: from.path, name: basename(path) }));
+  return put(posix.dirname(path), pack({ path: from.path, name: posix.basename(path) }));
 }
 
 /** False for special files such as /dev/null. */
@@ -105,16 +104,19 @@ function hostSide(typed: string, follows: boolean): CopySide {
   const named = resolve(typed);
   const path = follows && existsSync(named) ? realpathSync(named) : named;
   const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return { typed, path, kind: "absent" };
-  return { typed, path, kind: found.isDirectory() ? "folder" : "other" };
+  if (found === undefined) return { typed, path, kind: "absent", isHost: true };
+  return { typed, path, kind: found.isDirectory() ? "folder" : "other", isHost: true };
 }
 
 async function containerSide(context: Context, copy: Copy, follows: boolean): Promise<CopySide> {
-  const [typed, path] = [copy.inside, resolve("/", copy.inside)];
+  const [typed, path] = [copy.inside, posix.resolve("/", copy.inside)];
   try {
     const { mode, linkTarget } = await (await context.containers()).statPath(copy.container, path);
     if (!follows || linkTarget === "") return { typed, path, kind: mode >= DIRECTORY_BIT ? "folder" : "other" };
-    return { ...(await containerSide(context, { ...copy, inside: resolve(dirname(path), linkTarget) }, false)), typed };
+    return {
+      ...(await containerSide(context, { ...copy, inside: posix.resolve(posix.dirname(path), linkTarget) }, false)),
+      typed,
+    };
   } catch (error) {
     if (isSwarmError(error, "NotFound")) return { typed, path, kind: "absent" };
     throw error;

@@ -5,6 +5,7 @@ import { type Stats, createReadStream } from "node:fs";
 import { lstat, readdir, readlink } from "node:fs/promises";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
+import { linuxMode, linuxPath } from "../../host-files.ts";
 
 const BLOCK = 512;
 
@@ -35,12 +36,13 @@ async function* blocksOf({ path, name }: Member, linked: Map<string, string>): A
   const header = {
     path: name,
     size: 0,
-    mode: found.mode & 0o7777,
+    mode: linuxMode(found.mode) & 0o7777,
     uid,
     gid,
     mtimeS: Math.floor(found.mtimeMs / 1_000),
   };
-  const inode = `${found.dev}:${found.ino}`;
+  // Inode numbers on Windows and some file systems do not fit a number.
+  const inode = found.nlink > 1 ? `${found.dev}:${(await lstat(file, { bigint: true })).ino}` : "";
   const first = linked.get(inode);
   if (found.isDirectory()) {
     const prefix = name === "" ? "" : `${name}/`;
@@ -48,7 +50,7 @@ async function* blocksOf({ path, name }: Member, linked: Map<string, string>): A
     for (const child of await readdir(file, "latin1"))
       yield* blocksOf({ path: `${path}/${child}`, name: prefix + child }, linked);
   } else if (found.isSymbolicLink()) {
-    yield memberHeader({ ...header, type: "2", linkPath: await readlink(file, "latin1") });
+    yield memberHeader({ ...header, type: "2", linkPath: linuxPath(await readlink(file, "latin1")) });
   } else if (found.isFIFO()) {
     yield memberHeader({ ...header, type: "6" });
   } else if (first !== undefined) {

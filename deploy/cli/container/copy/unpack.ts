@@ -4,7 +4,8 @@
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { type TarEntry, TarReader, type TarSink } from "../../../../native/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { isHostName } from "../../host-files.ts";
 import { byteString } from "./pack.ts";
 
 export interface Destination {
@@ -92,10 +93,14 @@ class Files implements TarSink {
 
   #pathOf(name: string): string {
     const steps = name.split("/").filter((step) => step !== "" && step !== ".");
-    const path = [this.#top, ...steps.slice(this.#destination.hasTop ? 1 : 0)].join("/");
+    const below = steps.slice(this.#destination.hasTop ? 1 : 0);
+    const path = [this.#top, ...below].join("/");
     const isInside = path === this.#top || this.#directories.has(path.slice(0, path.lastIndexOf("/")));
-    if (isInside && !steps.includes("..")) return path;
-    throw new SwarmError("InvalidArgument", `"${bytes(name).toString()}" is outside the copied directory`);
+    const shown = bytes(name).toString();
+    if (!isInside || steps.includes("..")) throw invalid(`"${shown}" is outside the copied directory`);
+    if (!below.every(isHostName))
+      throw invalid(`"${shown}" is not a valid name on this host: use - to get a tar archive`);
+    return path;
   }
 
   /** Setuid and setgid bits are dropped unless the owner is preserved. */

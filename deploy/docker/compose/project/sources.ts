@@ -1,7 +1,7 @@
 // Caches the Compose files of a project as YAML documents. Each file is read and parsed once, however often it is
 // included or extended, and in either dialect.
 
-import { relative } from "node:path";
+import { relative, sep } from "node:path";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { VALUES_MAX } from "../../../../proto/base/value-limit.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
@@ -32,7 +32,7 @@ export class Sources {
   nameOf(path: string): string {
     if (path === "-") return "stdin";
     const near = relative(this.#cwd, path);
-    return near.startsWith("../") ? path : near;
+    return near.startsWith(`..${sep}`) ? path : near;
   }
 
   /** Returns at least one document. `docker stack` reads only the first. */

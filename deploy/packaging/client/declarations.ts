@@ -1,0 +1,57 @@
+// Writes the client package's type declarations, which need no other package, not even Node's types.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { SwarmError } from "../../../proto/base/errors.ts";
+
+export const API = "deploy/client/index";
+const IMPORT = /from "([^"]+)"/g;
+
+/**
+ * `work` is a temporary directory. Returns the declared modules with message types, such as "proto/gen/specs".
+ * index.d.ts exports them and the API.
+ */
+export function writeDeclarations({ out, root, work }: Readonly<Record<"root" | "work" | "out", string>>): string[] {
+  const compilerOptions = {
+    rootDir: root,
+    outDir: work,
+    composite: false,
+    declaration: true,
+    noCheck: true,
+    types: [],
+  };
+  const project = { extends: join(root, "tsconfig.json"), compilerOptions, files: [join(root, `${API}.ts`)] };
+  mkdirSync(work, { recursive: true });
+  writeFileSync(join(work, "tsconfig.json"), JSON.stringify(project));
+  execFileSync(join(root, "node_modules/.bin/tsc"), ["-p", work], { stdio: ["ignore", "inherit", "inherit"] });
+  const modules = new Set([API]);
+  for (const module of modules) {
+    const emitted = readFileSync(join(work, `${module}.d.ts`), "utf8");
+    const text = (isGenerated(module) ? messagesOnly(emitted) : emitted).replace(IMPORT, (_all, path: string) => {
+      if (!path.startsWith(".")) throw new SwarmError("FailedPrecondition", `the types of ${module} depend on ${path}`);
+      const name = path.replace(/\.[jt]s$/, "");
+      modules.add(join(dirname(module), name));
+      return `from "${name}.js"`;
+    });
+    mkdirSync(dirname(join(out, module)), { recursive: true });
+    writeFileSync(join(out, `${module}.d.ts`), text);
+  }
+  const messages = [...modules].filter(isGenerated).sort();
+  writeFileSync(join(out, "index.d.ts"), [API, ...messages].map((each) => `export * from "./${each}.js";\n`).join(""));
+  return messages;
+}
+
+function isGenerated(module: string): boolean {
+  return module.startsWith("proto/gen/");
+}
+
+/** Removes grpc-js's client and server, and the wire format. */
+function messagesOnly(text: string): string {
+  return text
+    .replace(/^import .* from "@(grpc|bufbuild)\/.*\n/gm, "")
+    .replace(/^export interface \w+ extends (Client|UntypedServiceImplementation) \{\n[^]*?^\}\n/gm, "")
+    .replace(/^export declare const \w+Client: \{\n[^]*?^\};\n/gm, "")
+    .replace(/^ +(encode|decode)\(.*\n/gm, "")
+    .replace(/(: |=> )Buffer\b/g, "$1Uint8Array");
+}

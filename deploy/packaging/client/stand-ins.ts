@@ -1,0 +1,17 @@
+// What the client package has instead of the modules that need a node. bundle.ts lists those modules.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+
+export const NO_DAEMON_ADVICE = 'Select a cluster with --host or --context: see "tsswarm context --help".';
+
+function needsFullPackage(what: string): never {
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${what} needs the full tsswarm package on a Linux host; tsswarm-client only connects to clusters`,
+  );
+}
+
+export const addLab = (): never => needsFullPackage("tsswarm lab");
+export const addDoctor = (): never => needsFullPackage("tsswarm doctor");
+export const runDaemon = (): never => needsFullPackage("starting the daemon");
+export const demoImage = (): never => needsFullPackage("--demo");

@@ -1,0 +1,122 @@
+// Builds tsswarm-client, installs it offline, and runs its command and a script as an unprivileged user against a fake
+// daemon. TSSWARM_TEST_NODE is the path of another Node.js to run them with.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { VERSION } from "../../../../deploy/version.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { ControlService } from "../../../../proto/gen/control.ts";
+import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
+import { ACCESS } from "../../../../manager/rpc/access.ts";
+import { set } from "../../../support/network-control.ts";
+
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+
+const dir = fs.mkdtempSync(join(tmpdir(), "tsswarm-client-test-"));
+const [home, bin, socket] = [join(dir, "home"), join(dir, "bin"), join(dir, "daemon.sock")];
+const installed = join(dir, "node_modules/tsswarm-client");
+const server = new RpcServer({ logger: silentLogger, callerOf: localCaller });
+
+const SCRIPT = `
+import { type ServiceWithCounts, ServiceSpec, connect, isSwarmError } from "tsswarm-client";
+
+const { control, close } = await connect();
+const spec = ServiceSpec.create({ name: "web", task: { container: { image: "web:1" } } });
+await control.createService({ spec });
+const services: ServiceWithCounts[] = [];
+for await (const page of control.listServices()) services.push(...page.services);
+console.log(services.map((each) => each.service?.spec?.name).join());
+// @ts-expect-error The request's type is checked.
+void (() => control.getService({ ref: 1 }));
+await control.getService({ ref: "absent" }).catch((error: unknown) => console.log(isSwarmError(error) && error.code));
+await connect({ context: "absent" }).catch((error: unknown) => console.log(String(error)));
+try {
+  for await (const _message of control.watch({ includePresent: true })) close();
+} catch (error) {
+  console.log(isSwarmError(error) && error.code);
+}
+`;
+
+async function tool(program: string, ...args: readonly string[]): Promise<string> {
+  const env = { HOME: dir, PATH: process.env["PATH"], npm_config_audit: "false" };
+  return (await promisify(execFile)(program, args, { cwd: dir, env, timeout: 120_000 })).stdout;
+}
+
+/** Returns stdout and stderr. Rejects if the program fails or does not exit. */
+async function asUser(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
+  const options = { ...NOBODY, cwd: home, env: { HOME: home, PATH: bin, ...env }, timeout: 30_000 };
+  const { stderr, stdout } = await promisify(execFile)(program, args, options);
+  return stdout + stderr;
+}
+
+function tsswarm(line: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
+  return asUser(join(dir, "node_modules/.bin/tsswarm"), line.split(" "), env);
+}
+
+before(async () => {
+  for (const path of [home, bin]) fs.mkdirSync(path);
+  // The user may be unable to enter the directory of the original.
+  fs.copyFileSync(process.env["TSSWARM_TEST_NODE"] ?? process.execPath, join(bin, "node"));
+  const tarball = await tool(process.execPath, join(ROOT, "deploy/packaging/client/main.ts"), "--out", dir);
+  fs.writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
+  await tool("npm", "install", "--offline", "--ignore-scripts", tarball.trim());
+  server.add(ControlService, (await set()).control, ACCESS.control);
+  await server.listenUnix(socket);
+  for (const path of [dir, bin]) fs.chmodSync(path, 0o755);
+  for (const path of [home, socket]) fs.chownSync(path, NOBODY.uid ?? -1, NOBODY.gid ?? -1);
+});
+
+after(async () => {
+  await server.close(100);
+  fs.rmSync(dir, { recursive: true, force: true });
+});
+
+test("the package has only scripts, types and licenses, and needs nothing at installation", () => {
+  const read = (name: string): string => fs.readFileSync(join(installed, name), "utf8");
+  const keys = Object.keys(JSON.parse(read("package.json")) as object);
+  assert.deepEqual(
+    keys.filter((key) => /^(scripts|os|cpu)$|dependencies/i.test(key)),
+    [],
+  );
+  const entries = fs.readdirSync(installed, { recursive: true, withFileTypes: true });
+  const others = entries.filter((each) => each.isFile() && !/\.(c?js|d\.ts)$/.test(each.name)).map(({ name }) => name);
+  assert.deepEqual(others.sort(), ["LICENSE", "README.md", "THIRD-PARTY-LICENSES", "package.json"]);
+  for (const name of ["@grpc/grpc-js", "@bufbuild/protobuf", "commander", "yaml"])
+    assert.match(read("THIRD-PARTY-LICENSES"), new RegExp(`^${name} \\d`, "m"));
+  for (const name of fs.readdirSync(join(installed, "lib"))) assert.doesNotMatch(read(`lib/${name}`), /koffi/);
+});
+
+test("the command works without root, and keeps contexts in the user's home", async () => {
+  assert.equal(await tsswarm("--version"), `tsswarm version ${VERSION}\n`);
+  await tsswarm(`context create here --docker host=unix://${socket}`);
+  assert.equal(await tsswarm("--context here secret ls -q"), "");
+  assert.ok(fs.existsSync(join(home, ".config/tsswarm/contexts/here.json")));
+});
+
+test("--env-file is read by tsswarm and not by Node", async () => {
+  fs.writeFileSync(join(home, "a.env"), "TAG=7\r\nNODE_OPTIONS=--require=./absent\r\n", { mode: 0o644 });
+  fs.writeFileSync(join(home, "a.yml"), "services:\r\n  web:\r\n    image: web:$TAG\r\n", { mode: 0o644 });
+  assert.match(await tsswarm("stack config -c a.yml --env-file a.env"), /image: web:7\n/);
+});
+
+test("commands that need a node say so", async () => {
+  const env = { TSSWARM_HOST: `unix://${dir}/absent.sock` };
+  for (const line of ["lab up --managers 1", "doctor", "image load --demo"])
+    await assert.rejects(tsswarm(line, env), /needs the full tsswarm package/);
+  await assert.rejects(tsswarm("secret ls", env), /Select a cluster with --host or --context/);
+});
+
+test("a script passes the type check with no other package, runs and exits", async () => {
+  fs.writeFileSync(join(dir, "script.ts"), SCRIPT, { mode: 0o644 });
+  const flags = ["--noEmit", "--strict", "--module", "nodenext", "--target", "es2022", "script.ts"];
+  await tool(join(ROOT, "node_modules/.bin/tsc"), ...flags);
+  const output = await asUser(join(bin, "node"), [join(dir, "script.ts")], { TSSWARM_HOST: `unix://${socket}` });
+  assert.match(output, /^web\nNotFound\nSwarmError: context "absent" does not exist.*\nCancelled\n$/);
+});
