@@ -63,6 +63,7 @@ function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {
     labels,
     options,
     subpath: mount.volumeSubpath,
+    stack: mount.volumeStack,
     image: mount.volumeNoCopy ? undefined : { layers, path: posix.resolve(target) },
   };
 }

@@ -5,6 +5,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { ContainerStatus } from "../../proto/gen/objects.ts";
 import type { Capsule, LogLine } from "../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { exitError } from "../exec/exit-error.ts";
 import type { HealthResult } from "../container/health/log.ts";
@@ -32,6 +33,7 @@ export async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Pro
     taskName: taskName(task),
     serviceId: task.serviceId,
     serviceName: task.serviceName,
+    stack: task.serviceLabels[STACK_LABEL],
     image: task.spec.container.image,
     startedAtMs: exit.startedAtMs,
     endedAtMs: exit.exitedAtMs,

@@ -16,6 +16,7 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
 import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { FoundContainer } from "../container/adopt.ts";
@@ -300,8 +301,15 @@ export class ContainerController implements Controller {
   #shipLog(): void {
     const { dir, existing } = this.#unit;
     if (this.spec.logDriver !== REDIS_DRIVER || !["running", "ended", "lost"].includes(existing.kind)) return;
-    const { id, nodeId, serviceName, slot } = this.#task;
-    const task = { id, serviceName, slot, nodeId, nodeName: this.#deps.node.hostname };
+    const { id, nodeId, serviceLabels, serviceName, slot } = this.#task;
+    const task = {
+      id,
+      serviceName,
+      slot,
+      nodeId,
+      nodeName: this.#deps.node.hostname,
+      stack: serviceLabels[STACK_LABEL],
+    };
     this.#deps.shipper?.follow(dir, { task, isEnded: existing.kind !== "running" });
   }
 

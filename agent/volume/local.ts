@@ -16,6 +16,7 @@ import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { VOLUMES_MAX, checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume/volume.ts";
 import { VolumeContent } from "./content.ts";
 import { DATA, type VolumeRecord, hasDataDir, createVolumeDir, readVolume } from "./record.ts";
@@ -46,6 +47,8 @@ export interface VolumeUse extends VolumeRequest {
   readonly target: string;
   /** The directory in the volume that is mounted. Empty or absent for all of it. */
   readonly subpath?: string;
+  /** The stack that the volume must belong to. A new volume gets its label. */
+  readonly stack?: string | undefined;
   /** The image directory from which that directory is populated if it is empty. */
   readonly image: ImageDirectory | undefined;
 }
@@ -301,7 +304,14 @@ export class LocalVolumes {
   }
 
   async #prepare(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
-    const record = await this.#ensure(use, owner);
+    const { stack } = use;
+    const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
+    const record = await this.#ensure({ ...use, labels }, owner);
+    if (stack !== undefined && record.labels[STACK_LABEL] !== stack)
+      throw new SwarmError(
+        "PermissionDenied",
+        `volume ${use.name} exists on this node and does not belong to stack ${stack}: use another name, or deploy again with the grant volume=${use.name}`,
+      );
     const path = this.#path(use.name);
     await this.#content.mount(record, path, signal);
     const { image, subpath = "" } = use;

@@ -10,7 +10,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { earlierPorts, liveTasks } from "./task-ports.ts";
 
 /** The same range as in Docker and Kubernetes. */
-const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
+export const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
 
 export type PortsOutcome =
   | { readonly kind: "found"; readonly ports: readonly PortConfig[] }

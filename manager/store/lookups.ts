@@ -1,7 +1,7 @@
 // Queries on the store that the API and several passes share.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { NormalizedService } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.ts";
 import type { ReadTx } from "./tx.ts";
 
@@ -14,6 +14,11 @@ export function liveService(view: ReadTx, id: string): NormalizedService | undef
 /** A service frees its name when its removal starts, so several may share a name but at most one is live. */
 export function liveServiceNamed(view: ReadTx, name: string): NormalizedService | undefined {
   return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
+}
+
+/** The current labels of the task's service, or those that the task was created with if the service is gone. */
+export function serviceLabelsOf(view: ReadTx, task: NormalizedTask): Readonly<Record<string, string>> {
+  return view.services.get(task.serviceId)?.spec.labels ?? task.serviceLabels;
 }
 
 /** False for an unassigned task, a removed node and a node that has yet to report to a new leader. */

@@ -1,25 +1,9 @@
 // Computes a container's capabilities as OCI names ("CAP_CHOWN") and maps them to the kernel's bit numbers.
 
-import { CAPABILITIES, capabilityName } from "../../proto/base/capabilities.ts";
+import { CAPABILITIES, DEFAULT_CAPABILITIES, capabilityName } from "../../proto/base/capabilities.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** Docker's default set. */
-export const DEFAULT_CAPABILITIES: readonly string[] = [
-  "CAP_CHOWN",
-  "CAP_DAC_OVERRIDE",
-  "CAP_FSETID",
-  "CAP_FOWNER",
-  "CAP_MKNOD",
-  "CAP_NET_RAW",
-  "CAP_SETGID",
-  "CAP_SETUID",
-  "CAP_SETFCAP",
-  "CAP_SETPCAP",
-  "CAP_NET_BIND_SERVICE",
-  "CAP_SYS_CHROOT",
-  "CAP_KILL",
-  "CAP_AUDIT_WRITE",
-];
+export { DEFAULT_CAPABILITIES };
 
 /**
  * Returns the capabilities in bit order, using Docker's rules. Adding "ALL" gives all but the dropped ones, and

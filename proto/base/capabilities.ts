@@ -44,6 +44,24 @@ export const CAPABILITIES: readonly string[] = [
   "CHECKPOINT_RESTORE",
 ];
 
+/** Docker's default set. */
+export const DEFAULT_CAPABILITIES: readonly string[] = [
+  "CAP_CHOWN",
+  "CAP_DAC_OVERRIDE",
+  "CAP_FSETID",
+  "CAP_FOWNER",
+  "CAP_MKNOD",
+  "CAP_NET_RAW",
+  "CAP_SETGID",
+  "CAP_SETUID",
+  "CAP_SETFCAP",
+  "CAP_SETPCAP",
+  "CAP_NET_BIND_SERVICE",
+  "CAP_SYS_CHROOT",
+  "CAP_KILL",
+  "CAP_AUDIT_WRITE",
+];
+
 /** Normalizes "net_admin" or "CAP_NET_ADMIN" to "NET_ADMIN". Accepts "ALL". Returns null for an unknown name. */
 export function capabilityName(text: string): string | null {
   const name = text.toUpperCase().replace(/^CAP_/, "");

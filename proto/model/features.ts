@@ -234,6 +234,15 @@ export const MOUNT_OPTIONS: Feature = {
   onNodes: true,
 };
 
+/** Older nodes would mount any stack's volume of that name. */
+const VOLUME_STACK: Feature = {
+  level: 3,
+  what: "a deployer's volume",
+  fields: mountFields("volumeStack?"),
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 /** Older nodes bind the literal path. */
 export const DOCKER_PATHS: Feature = {
   level: 3,
@@ -320,6 +329,7 @@ export const FEATURES: readonly Feature[] = [
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,
   MOUNT_OPTIONS,
+  VOLUME_STACK,
   DOCKER_PATHS,
   WORKING_SPEC,
   ...NEWER_VALUE_FEATURES,

@@ -29,6 +29,11 @@ export interface PlanDeps {
   readonly random: Random;
   /** Simulates the change, assuming no failures, and returns the service's resulting desired tasks. */
   readonly playOut: (service: NormalizedService, signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
+  /** Throws if the caller may not make the change. */
+  readonly admitPlan?: (change: {
+    readonly old: NormalizedService | undefined;
+    readonly object: NormalizedService;
+  }) => void;
 }
 
 /** Throws the same errors as the create or update would. */
@@ -53,6 +58,7 @@ export async function planService(
     before === undefined
       ? normalizeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
       : withSpec({ ...view, atMs: 0 }, before, spec);
+  deps.admitPlan?.({ old: before, object: after });
   const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
   const future = after === before ? present : await deps.playOut(after, signal);
   return {

@@ -46,9 +46,16 @@ export class RedisLogs {
   readonly #redis: RecordSink;
   readonly #request: LogsRequest;
   readonly #signal: AbortSignal;
+  readonly #isVisible: (task: LoggedTask) => boolean;
   #isAway = false;
 
-  constructor(redis: RecordSink, request: LogsRequest, signal: AbortSignal) {
+  constructor(
+    redis: RecordSink,
+    request: LogsRequest,
+    signal: AbortSignal,
+    isVisible: (task: LoggedTask) => boolean = () => true,
+  ) {
+    this.#isVisible = isVisible;
     this.#redis = redis;
     this.#request = request;
     this.#signal = signal;
@@ -65,6 +72,7 @@ export class RedisLogs {
     for await (const page of this.#read(listingSeries(serviceName), range)) {
       for (const record of page) {
         const task = taskFromListing(record);
+        if (!this.#isVisible(task)) continue;
         tasks.set(task.id, { ...task, firstAtMs: Math.min(record.atMs, tasks.get(task.id)?.firstAtMs ?? Infinity) });
       }
       if (tasks.size < TASKS_MAX) continue;

@@ -1,7 +1,7 @@
 // Decides the parts of an incoming spec's mounts that depend on the service's current spec, and that clients may not
-// know: which binds of Docker's paths are mapped, and the digests of mounted images.
+// know: which binds of Docker's paths are mapped, the digests of mounted images, and the stacks of volumes.
 
-import type { Mount } from "../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { DOCKER_PATHS } from "../../../proto/model/features.ts";
 import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -18,7 +18,7 @@ export function withEffectiveMounts(
     : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
   return withMounts(
     requested,
-    mounts.map((mount) => withEarlierDigest(mount, before)),
+    mounts.map((mount) => withVolumeStack(withEarlierDigest(mount, before), before)),
   );
 }
 
@@ -28,4 +28,18 @@ function withEarlierDigest(mount: Mount, before: NormalizedServiceSpec | undefin
   const earlier = earlierImageMount(mount, before)?.image;
   if (image === undefined || earlier === undefined || !["", earlier.digest].includes(image.digest)) return mount;
   return { ...mount, image: { ...earlier, subpath: image.subpath } };
+}
+
+/** How `before` mounts the same named volume. */
+export function earlierVolumeMounts({ source }: Mount, before: NormalizedServiceSpec | undefined): readonly Mount[] {
+  return (
+    before?.task.container.mounts.filter((each) => each.type === Mount_Type.VOLUME && each.source === source) ?? []
+  );
+}
+
+/** An admin's deploy must not replace the tasks that a deployer started from the same file. */
+function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
+  if (mount.type !== Mount_Type.VOLUME) return mount;
+  const stack = mount.volumeStack ?? earlierVolumeMounts(mount, before)[0]?.volumeStack;
+  return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
 }

@@ -41,6 +41,8 @@ import { findDeployment } from "./watch.ts";
 
 export interface StackDeps extends ServiceDeps {
   readonly clock: Clock;
+  /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
+  readonly admitStack?: (view: ReadTx, draft: Draft) => void;
 }
 
 const TIMEOUT_MAX_MS = 30 * 86_400_000;
@@ -63,13 +65,16 @@ export async function* deployStack(
   const info = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...info, noRollback });
   const draft = new Draft({ real, store: deps.store, deployment, clock: deps.clock, signal: context.signal });
-  if (dryRun) await planStack(draft, stack, options);
-  else if (deploymentOf(real, info) === undefined) {
+  if (dryRun) {
+    await planStack(draft, stack, options);
+    deps.admitStack?.(real, draft);
+  } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await planStack(draft, stack, options);
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     await submitDeployment(deps.store, (tx) => {
       checkIdle(tx, stack.name);
+      deps.admitStack?.(tx, draft);
       for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
       return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
     }).catch(leaveToCaller);

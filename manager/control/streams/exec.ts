@@ -5,6 +5,7 @@ import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -23,12 +24,19 @@ export interface TaskStreams {
   ): AsyncIterable<StreamFrame>;
 }
 
+export interface ExecDeps {
+  readonly store: Store;
+  readonly streams: TaskStreams;
+  /** Throws if the caller may not enter the task. */
+  readonly admitExec?: (task: NormalizedTask, open: StreamOpen) => void;
+}
+
 const ENV_MAX = 1_024;
 const FRAME_BYTES_MAX = 65_536;
 
 /** The first frame opens the session. Frames then flow both ways until the agent sends an exit or error frame. */
 export async function* exec(
-  deps: { readonly store: Store; readonly streams: TaskStreams },
+  deps: ExecDeps,
   requests: AsyncIterable<StreamFrame>,
   { signal }: CallContext,
 ): AsyncGenerator<StreamFrame, void, undefined> {
@@ -38,6 +46,7 @@ export async function* exec(
     throw fieldError("open", "the first frame of exec must open a task");
   const open = checkOpen(first.value.frame.value);
   const task = findTask(deps.store.view(), open.taskId);
+  deps.admitExec?.(task, open);
   const name = taskName(task);
   if (task.status.state !== TaskState.RUNNING)
     throw new SwarmError(

@@ -4,7 +4,9 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { LogsRequest } from "../../../proto/gen/control.ts";
 import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import type { LoggedTask } from "../../../proto/model/redis/logs.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { serviceLabelsOf } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import type { RedisLogs, ListedTask } from "../redis/logs.ts";
 import { findService } from "../services/services.ts";
@@ -25,10 +27,33 @@ export interface LogSelection {
   readonly listed?: readonly ListedTask[];
 }
 
-export async function selectLogTasks(store: Store, request: LogsRequest, archived: RedisLogs): Promise<LogSelection> {
+/** Limits a caller to the logs of some tasks. */
+export interface LogAccess {
+  /** Throws unless the caller may read the logs of an object with these service labels. */
+  readonly require: (labels: Readonly<Record<string, string>>) => void;
+  readonly allows: (task: NormalizedTask) => boolean;
+  readonly allowsListed: (task: LoggedTask) => boolean;
+}
+
+interface SelectionDeps {
+  readonly store: Store;
+  readonly logAccess?: LogAccess | undefined;
+}
+
+export async function selectLogTasks(
+  deps: SelectionDeps,
+  request: LogsRequest,
+  archived: RedisLogs,
+): Promise<LogSelection> {
+  const { allows = () => true } = deps.logAccess ?? {};
+  const { now, includes, ...rest } = await selectAll(deps, request, archived);
+  return { ...rest, now: () => now().filter(allows), includes: (task) => includes(task) && allows(task) };
+}
+
+async function selectAll(deps: SelectionDeps, request: LogsRequest, archived: RedisLogs): Promise<LogSelection> {
   let wanted: LogSelection;
   try {
-    wanted = inStore(store, request);
+    wanted = inStore(deps, request);
   } catch (error) {
     if (!isSwarmError(error, "NotFound") || request.serviceRef === "") throw error;
     const listed = await archived.tasksCalled(request.serviceRef);
@@ -42,13 +67,14 @@ export async function selectLogTasks(store: Store, request: LogsRequest, archive
   return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };
 }
 
-function inStore(store: Store, request: LogsRequest): LogSelection {
+function inStore({ logAccess, store }: SelectionDeps, request: LogsRequest): LogSelection {
   if (!request.stdout && !request.stderr) throw fieldError("stdout", "logs need stdout, stderr or both");
   if ((request.serviceRef === "") === (request.taskRefs.length === 0))
     throw fieldError("service_ref", "specify either a service or a list of tasks");
   const view = store.view();
   if (request.serviceRef !== "") {
     const { id, spec } = findService(view, request.serviceRef);
+    logAccess?.require(spec.labels);
     return {
       archivedAs: [{ spec: spec.task }, ...view.tasks.byService(id)].some(logsToRedis) ? spec.name : undefined,
       now: () => [...store.view().tasks.byService(id)].filter(hasLogs),
@@ -57,7 +83,9 @@ function inStore(store: Store, request: LogsRequest): LogSelection {
     };
   }
   checkList({ path: "task_refs", value: request.taskRefs }, TASK_REFS_MAX, () => undefined);
-  const ids = new Set(request.taskRefs.map((ref) => findTask(view, ref).id));
+  const tasks = request.taskRefs.map((ref) => findTask(view, ref));
+  for (const task of tasks) logAccess?.require(serviceLabelsOf(view, task));
+  const ids = new Set(tasks.map(({ id }) => id));
   const found = (): NormalizedTask[] => [...ids].flatMap((id) => store.view().tasks.get(id) ?? []);
   return {
     now: () => found().filter(hasLogs),

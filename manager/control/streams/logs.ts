@@ -22,7 +22,7 @@ import { JoinedLog, type Lines, type LogsFrom } from "../redis/task-log.ts";
 import { emptyInput } from "../nodes/query-nodes.ts";
 import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
-import { type LogSelection, hasLogs, logsToRedis, selectLogTasks } from "./log-selection.ts";
+import { type LogAccess, type LogSelection, hasLogs, logsToRedis, selectLogTasks } from "./log-selection.ts";
 import { type DeferredStream, mergeByTime } from "./merge-by-time.ts";
 
 /** Maximum streams read and merged at once when not following. */
@@ -32,11 +32,12 @@ const RESPONSE_TIMEOUT_MS = 5_000;
 /** Delay between attempts to resume a broken stream. */
 const RETRY_DELAY_MS = 1_000;
 
-interface LogsDeps {
+export interface LogsDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
   readonly redis?: RecordSink | undefined;
+  readonly logAccess?: LogAccess | undefined;
 }
 
 type Reading = LogsFrom & { readonly follow: boolean };
@@ -48,10 +49,10 @@ export async function* logs(
   { signal }: CallContext,
 ): AsyncGenerator<LogsMessage, void, undefined> {
   const stop = childSignal(signal);
-  const archived = new RedisLogs(deps.redis ?? NO_REDIS, request, stop.signal);
+  const archived = new RedisLogs(deps.redis ?? NO_REDIS, request, stop.signal, deps.logAccess?.allowsListed);
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
-    const wanted = await selectLogTasks(deps.store, request, archived);
+    const wanted = await selectLogTasks(deps, request, archived);
     // When following, only logs joined with Redis are sorted. All other lines are sent as they arrive.
     yield* reader.inOrder(
       wanted.now().filter((task) => !request.follow || logsToRedis(task)),

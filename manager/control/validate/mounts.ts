@@ -18,6 +18,7 @@ import {
   invalidField,
   fieldError,
 } from "./fields.ts";
+import { NAME_MAX } from "./names.ts";
 import { checkTemplateField } from "./template.ts";
 
 const MOUNTS_MAX = 128;
@@ -69,6 +70,7 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
       mount.volumeNoCopy ||
         isSet(mount.volumeLabels) ||
         isSet(mount.volumeOptions) ||
+        mount.volumeStack !== undefined ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],
   ];
@@ -120,6 +122,7 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
   checkTemplateField({ path: `${path}.source`, value: source });
   checkMap({ path: `${path}.volume_labels`, value: mount.volumeLabels }, LABELS);
+  checkText({ path: `${path}.volume_stack`, value: mount.volumeStack ?? "" }, NAME_MAX);
   checkSubpath({ path: `${path}.volume_subpath`, value: volumeSubpath }, "volume");
   if (source === "" && mount.readOnly)
     throw fieldError(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);

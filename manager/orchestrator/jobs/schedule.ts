@@ -14,7 +14,7 @@ import type { JobRun } from "./run.ts";
 /** A run that was missed for lack of a leader still starts up to this late, even if the next one is due by then. */
 export const RUN_LATE_MAX_MS = 100_000;
 /** Maximum concurrent runs when the schedule allows overlap. */
-const RUNS_MAX = 10;
+export const RUNS_MAX = 10;
 /** Maximum missed runs counted for one gap. */
 const MISSED_MAX = 100;
 

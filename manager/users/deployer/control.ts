@@ -1,14 +1,92 @@
-// The cluster API as a deployer may use it.
+// The cluster API as a deployer may use it. Its writes go through a guarded store. A request for an existing object is
+// also checked before its handler runs, because the handler's other errors can reveal what the object contains.
 
 import { ControlService } from "../../../proto/gen/control.ts";
-import { denied } from "../../../proto/model/users/permissions.ts";
+import type { FileRequest } from "../../../proto/gen/files.ts";
+import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { denied, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { intercept, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
-import type { ControlDeps } from "../../control/create-control.ts";
+import { type ControlDeps, createControl } from "../../control/create-control.ts";
+import { findNetwork } from "../../control/networks/networks.ts";
+import { type PlanDeps, planService } from "../../control/plan/plan.ts";
+import { findFile } from "../../control/secrets/stored.ts";
+import { fileKindName } from "../../control/secrets/validate.ts";
+import { findService } from "../../control/services/services.ts";
+import { exec } from "../../control/streams/exec.ts";
+import { logs } from "../../control/streams/logs.ts";
+import { confine } from "./confine.ts";
+import { checkWrites, guardedStore } from "./guard.ts";
+import { type Labelled, Review, stackOf } from "./review.ts";
+import { deployOwnStack } from "./stack.ts";
+import { checkExec, logAccess, ownCapsules } from "./streams.ts";
 
-export function deployerControl(_deps: ControlDeps, user: NormalizedUser): ClusterControl {
-  return intercept(ControlService, ({ name }) => {
-    throw denied(user, `may not call ${rpcName(name)}`);
+export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): ClusterControl {
+  const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
+  const control = createControl(deps);
+  const view = deps.store.view();
+  const own = <T extends { readonly spec: Labelled }>(object: T): T => {
+    requireStack(user, stackOf(object.spec));
+    return object;
+  };
+  const service = (ref: string): NormalizedService => own(findService(view, ref));
+  const file = <R extends FileRequest>(request: R): R => ({
+    ...request,
+    ref: own(findFile(view, fileKindName(request.kind), request.ref)).id,
   });
+  const stack = <R extends { readonly stack: string }>(request: R): R => {
+    requireStack(user, request.stack);
+    return request;
+  };
+  const confined = async <Response extends { readonly warnings: readonly string[] }>(
+    { before, spec }: { readonly spec: ServiceSpec | undefined; readonly before?: NormalizedService | undefined },
+    handle: (spec: ServiceSpec | undefined) => Promise<Response>,
+  ): Promise<Response> => {
+    const result = confine(spec, { view, user, before: before?.spec });
+    const response = await handle(result.spec);
+    return { ...response, warnings: [...result.warnings, ...response.warnings] };
+  };
+  const admitPlan: PlanDeps["admitPlan"] = (change) =>
+    checkWrites(view, user, [{ kind: "service", action: "update", ...change }]);
+  return {
+    ...intercept(ControlService, ({ name }) => {
+      throw denied(user, `may not call ${rpcName(name)}`);
+    }),
+    createService: (request, context) =>
+      confined(request, (spec) => control.createService({ ...request, spec }, context)),
+    updateService: async (request, context) => {
+      const before = service(request.id);
+      const requested = request.rollbackTo === undefined ? request.spec : undefined;
+      return confined({ before, spec: requested }, (spec) =>
+        control.updateService({ ...request, id: before.id, spec }, context),
+      );
+    },
+    planService: async (request, context) => {
+      const before = request.id === "" ? undefined : service(request.id);
+      return confined({ before, spec: request.spec }, (spec) =>
+        planService({ ...deps, admitPlan }, { ...request, id: before?.id ?? "", spec }, context),
+      );
+    },
+    removeService: async ({ ref }, context) => control.removeService({ ref: service(ref).id }, context),
+    steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
+
+    createNetwork: control.createNetwork,
+    removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(view, ref)).id }, context),
+
+    createFile: control.createFile,
+    updateFile: async (request, context) => control.updateFile(file(request), context),
+    setFile: async (request, context) => control.setFile(file(request), context),
+    removeFile: async (request, context) => control.removeFile(file(request), context),
+
+    deployStack: (requests, context) => deployOwnStack({ deps, user }, requests, context),
+    removeStack: async (request, context) => control.removeStack(stack(request), context),
+    cancelDeployment: async (request, context) => control.cancelDeployment(stack(request), context),
+
+    logs: (request, context) => logs({ ...deps, logAccess: logAccess(view, user) }, request, context),
+    capsules: (request, context) => ownCapsules({ deps, user }, request, context),
+    exec: (frames, context) =>
+      exec({ ...deps, admitExec: (task, open) => checkExec(new Review(view, user), task, open) }, frames, context),
+  };
 }

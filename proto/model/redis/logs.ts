@@ -13,6 +13,8 @@ export interface LoggedTask {
   readonly slot: number;
   readonly nodeId: string;
   readonly nodeName: string;
+  /** Absent outside a stack and from nodes older than 0.3.0. */
+  readonly stack?: string | undefined;
 }
 
 const HOUR_MS = 3_600_000;
@@ -26,8 +28,12 @@ export function listingSeries(serviceName: string): Series {
   return { topic: "logs", part: `service:${serviceName}` };
 }
 
-export function listingRecord({ id, nodeId, nodeName, serviceName, slot }: LoggedTask, atMs: UnixMs): RedisRecord {
-  return { atMs, fields: { task: id, service: serviceName, slot: String(slot), node: nodeId, hostname: nodeName } };
+export function listingRecord(
+  { id, nodeId, nodeName, serviceName, slot, stack }: LoggedTask,
+  atMs: UnixMs,
+): RedisRecord {
+  const fields = { task: id, service: serviceName, slot: String(slot), node: nodeId, hostname: nodeName };
+  return { atMs, fields: stack === undefined ? fields : { ...fields, stack } };
 }
 
 export function taskFromListing(record: StoredRedisRecord): LoggedTask {
@@ -37,6 +43,7 @@ export function taskFromListing(record: StoredRedisRecord): LoggedTask {
     slot: recordNumber(record, "slot") >>> 0,
     nodeId: recordText(record, "node"),
     nodeName: recordText(record, "hostname"),
+    ...("stack" in record.fields ? { stack: recordText(record, "stack") } : {}),
   };
 }
 

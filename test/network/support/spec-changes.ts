@@ -157,7 +157,7 @@ function mountChanges({ digests, directory }: LabFacts): readonly Change[] {
     ...each(bind, { readOnly: true, bindPropagation: "private", bindCreateSrc: true, bindNonRecursive: true }),
     ...each(bind, { bindReadOnlyNonRecursive: true, bindMapped: true }),
     { path: `${volume}type`, value: Mount_Type.VOLUME, with: { [`${volume}target`]: "/data" } },
-    ...each(volume, { volumeNoCopy: true, volumeLabels: { use: "test" }, volumeDriver: "local" }),
+    ...each(volume, { volumeNoCopy: true, volumeLabels: { use: "test" }, volumeDriver: "local", volumeStack: "shop" }),
     {
       path: `${volume}volumeOptions`,
       value: { type: "none", o: "bind", device: directory },

@@ -1,0 +1,66 @@
+// Completes a deployer's service spec with the settings that confine it, so that ordinary files need no changes. This is
+// a convenience: the allow-list rejects a spec that lacks them.
+
+import { unlessInvalid } from "../../../proto/base/errors.ts";
+import { type Mount, Mount_Type, type ServiceSpec } from "../../../proto/gen/specs.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { isGranted } from "../../../proto/model/users/grants.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { earlierVolumeMounts } from "../../control/services/mounts.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { NOT_ON_MANAGERS, avoidsManagers } from "./limits.ts";
+import { stackOfVolume } from "./mount-rules.ts";
+import { dnsNamesOn } from "./network-rules.ts";
+import { stackOf } from "./review.ts";
+import { isReduction } from "./service-change.ts";
+
+export interface Confinement {
+  readonly view: ReadTx;
+  readonly user: NormalizedUser;
+  /** The service's current spec. */
+  readonly before: NormalizedServiceSpec | undefined;
+}
+
+export interface Confined {
+  readonly spec: ServiceSpec | undefined;
+  readonly warnings: readonly string[];
+}
+
+export function confine(sent: ServiceSpec | undefined, confinement: Confinement): Confined {
+  const { before, user, view } = confinement;
+  if (sent === undefined) return { spec: sent, warnings: [] };
+  const requested = { ...sent, dockerForm: before?.dockerForm };
+  const spec = normalizeServiceSpec(requested);
+  if (isReduction({ before, after: spec })) return { spec: requested, warnings: [] };
+  const { container, placement } = spec.task;
+  const mounts = container.mounts.map((mount) => withVolumeStack(mount, spec.name, confinement));
+  // Validation reports a malformed constraint.
+  const needsConstraint = user.spec.limits.excludeManagers && unlessInvalid(() => avoidsManagers(spec.task)) === false;
+  const constraints = needsConstraint ? [...placement.constraints, NOT_ON_MANAGERS] : placement.constraints;
+  const warnings: string[] = [];
+  // Stack files make a service's key an alias on every network. On a shared one, "db" could be another stack's.
+  const key = spec.name.slice(`${stackOf(spec) ?? ""}_`.length);
+  const networks = spec.task.networks.map((attachment) => {
+    const network = view.networks.get(attachment.target) ?? view.networks.byName(attachment.target)[0];
+    if (network === undefined || ownsStack(user, stackOf(network.spec))) return attachment;
+    if (!attachment.aliases.includes(key) || dnsNamesOn(before, network.id).includes(key)) return attachment;
+    warnings.push(`on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${key}`);
+    return { ...attachment, aliases: attachment.aliases.filter((alias) => alias !== key) };
+  });
+  const task = {
+    ...spec.task,
+    container: { ...container, mounts },
+    placement: { ...placement, constraints },
+    networks,
+  };
+  return { spec: { ...requested, task }, warnings };
+}
+
+/** A volume that the service already has stays as it is, so that its tasks are not replaced. */
+function withVolumeStack(mount: Mount, service: string, { before, user }: Confinement): Mount {
+  if (mount.type !== Mount_Type.VOLUME || mount.source === "") return mount;
+  if (isGranted(user, { kind: "volume", value: mount.source })) return { ...mount, volumeStack: "" };
+  const [earlier] = earlierVolumeMounts(mount, before);
+  return { ...mount, volumeStack: earlier === undefined ? stackOfVolume(user, mount, service) : earlier.volumeStack };
+}

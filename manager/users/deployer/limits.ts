@@ -1,0 +1,127 @@
+// A deployer's limits: totals of replicas, CPU and memory over their stacks, and the exclusion of managers.
+
+import { printBytes, printCpus } from "../../../proto/base/units.ts";
+import { CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
+import {
+  type NormalizedServiceSpec,
+  type NormalizedTaskSpec,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { parseConstraint } from "../../../proto/model/service/constraint.ts";
+import { completionsOf, isJob, maxConcurrentOf, replicasOf, scheduleOf } from "../../../proto/model/service/mode.ts";
+import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
+import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
+import { meetsPlacement } from "../../placement/filters.ts";
+import { activeDeploymentSteps } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import type { Review } from "./review.ts";
+import { type SpecChange, isReduction } from "./service-change.ts";
+
+export const NOT_ON_MANAGERS = "node.role!=manager";
+
+interface Measure {
+  readonly key: "replicas" | "nanoCpus" | "memoryBytes";
+  readonly noun: string;
+  readonly perTask: (task: NormalizedTaskSpec) => number;
+  readonly print: (amount: number) => string;
+}
+
+/** A reservation also keeps resources from other stacks. */
+const MEASURES: readonly Measure[] = [
+  { key: "replicas", noun: "replicas", perTask: () => 1, print: String },
+  {
+    ...{ key: "nanoCpus", noun: "CPUs", print: printCpus },
+    perTask: ({ limits, reservations }) => Math.max(limits.nanoCpus, reservations.nanoCpus),
+  },
+  {
+    ...{ key: "memoryBytes", noun: "memory", print: printBytes },
+    perTask: ({ limits, reservations }) => Math.max(limits.memoryBytes, reservations.memoryBytes),
+  },
+];
+
+export function avoidsManagers({ placement }: NormalizedTaskSpec): boolean {
+  return placement.constraints.map(parseConstraint).some(({ equal, subject, value }) => {
+    const isRole = subject.kind === "attribute" && subject.name === "node.role";
+    return isRole && value.toLowerCase() === (equal ? "worker" : "manager");
+  });
+}
+
+/** Checks the settings without which the limits would have no effect. */
+export function checkLimitSettings(review: Review, task: NormalizedTaskSpec): void {
+  const { excludeManagers, memoryBytes, nanoCpus } = review.user.spec.limits;
+  const { limits } = task;
+  if (excludeManagers && !avoidsManagers(task))
+    review.reject(`the user's tasks may not run on managers, so it needs the constraint ${NOT_ON_MANAGERS}`);
+  if (nanoCpus !== undefined && limits.nanoCpus === 0)
+    review.reject("the user's CPUs are limited, so it needs --limit-cpu or deploy.resources.limits.cpus");
+  if (memoryBytes === undefined) return;
+  if (limits.memoryBytes === 0)
+    review.reject("the user's memory is limited, so it needs --limit-memory or deploy.resources.limits.memory");
+  const { memorySwapBytes: swap = 0 } = limits;
+  if (swap < 0 || swap > 2 * limits.memoryBytes)
+    review.reject("the user's memory is limited, so its swap may not exceed its memory limit");
+}
+
+/** A request in which no service grows always passes. */
+export function checkTotals(review: Review, changes: readonly SpecChange[]): void {
+  const { user, view } = review;
+  for (const measure of MEASURES) {
+    const limit = user.spec.limits[measure.key];
+    if (limit === undefined) continue;
+    const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
+    const useAfter = ({ after, fallback }: SpecChange): number =>
+      after === undefined ? 0 : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task }));
+    if (changes.every((change) => isReduction(change) || useAfter(change) <= use(change.before))) continue;
+    const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
+    const others = sum([...currentUse(review, measure)].map(([name, amount]) => (changed.has(name) ? 0 : amount)));
+    // A deploy can fail before it shrinks a service, so promises to shrink do not excuse a total that is over the limit.
+    const total = others + Math.max(sum(changes.map(useAfter)), sum(changes.map(({ before }) => use(before))));
+    if (total > limit)
+      review.reject(
+        `${measure.noun}: the user's stacks would total ${measure.print(total)}, and the limit is ${measure.print(limit)}`,
+      );
+  }
+}
+
+/** By service name, the most that it uses now or may use without another request. */
+function currentUse(review: Review, measure: Measure): ReadonlyMap<string, number> {
+  const { view } = review;
+  const uses = new Map<string, number>();
+  const raise = (name: string, amount: number): void => void uses.set(name, Math.max(amount, uses.get(name) ?? 0));
+  for (const service of view.services.all()) {
+    const { id, pendingDelete, spec } = service;
+    if (pendingDelete || !review.owns(spec)) continue;
+    const tasks = view.tasks.byService(id).filter(({ desiredState }) => wantsToRun(desiredState));
+    // A paused update leaves tasks of an earlier version running.
+    const outdated = tasks.some(({ specVersion }) => specVersion !== service.specVersion) && !isJob(spec);
+    if (outdated) raise(spec.name, sum(tasks.map((task) => measure.perTask(task.spec))));
+    for (const each of [spec, specStillNeeded(service)]) raise(spec.name, useOf(view, each, measure));
+  }
+  for (const { service, specBefore } of activeDeploymentSteps(view))
+    for (const spec of [service, specBefore])
+      if (spec !== undefined && review.owns(spec)) raise(spec.name, useOf(view, normalizeServiceSpec(spec), measure));
+  return uses;
+}
+
+function useOf(view: ReadTx, spec: NormalizedServiceSpec | undefined, { perTask }: Measure): number {
+  return spec === undefined ? 0 : peakTasks(view, spec) * perTask(spec.task);
+}
+
+/** The most tasks that the spec asks for at once. */
+function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
+  const concurrent = maxConcurrentOf(spec);
+  // A global service counts at least once, because its constraints may match a node later.
+  const onNodes = (): number =>
+    Math.max(1, view.nodes.all().filter((node) => meetsPlacement(node, spec.task.placement)).length);
+  const tasks =
+    concurrent === undefined ? (replicasOf(spec) ?? onNodes()) : Math.min(concurrent, completionsOf(spec) ?? 0);
+  if (isJob(spec)) return scheduleOf(spec)?.concurrency === CronSchedule_Concurrency.ALLOW ? tasks * RUNS_MAX : tasks;
+  const surges = [spec.update, spec.rollback].map(updatePlanOf).map((plan) => (plan.startFirst ? plan.parallelism : 0));
+  return tasks + Math.min(tasks, Math.max(...surges));
+}
+
+function sum(amounts: readonly number[]): number {
+  return amounts.reduce((total, amount) => total + amount, 0);
+}

@@ -1,0 +1,91 @@
+// The allow-list for mounts. Only a node knows whose volume a name refers to, so a deployer's mount names the stack
+// that the volume must belong to (`volumeStack`), and the node enforces that.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import { cleanPath } from "../../../proto/base/path.ts";
+import { type Mount, Mount_Type, type MountedImage } from "../../../proto/gen/specs.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { isGranted } from "../../../proto/model/users/grants.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { earlierVolumeMounts } from "../../control/services/mounts.ts";
+import { readsLabels, withServiceName } from "./names.ts";
+import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
+
+const TMPFS_OPTION =
+  /^(?:(?:no)?(?:exec|suid|atime|diratime|relatime|strictatime)|nodev|a?sync|dirsync|(?:size|uid|gid|nr_inodes|nr_blocks)=.*)$/;
+
+const MOUNT_RULES: Rules<Mount> = {
+  // `checkMount` checks these four together.
+  type: "any",
+  source: "any",
+  volumeStack: "any",
+  volumeOptions: "any",
+  target: "any",
+  readOnly: "any",
+  bindPropagation: (propagation, { review }) => {
+    if (!/^(?:r?private|r?slave|)$/.test(propagation)) review.adminOnly(`bind propagation ${propagation}`);
+  },
+  bindCreateSrc: "any",
+  bindNonRecursive: "any",
+  bindReadOnlyNonRecursive: "any",
+  bindMapped: "any",
+  tmpfsSizeBytes: "any",
+  tmpfsMode: "any",
+  tmpfsOptions: each((option, { review }) => {
+    if (!TMPFS_OPTION.test(option)) review.adminOnly(`tmpfs option ${option}`);
+  }),
+  volumeNoCopy: "any",
+  volumeLabels: checkStackLabel,
+  volumeDriver: (driver, { review }) => {
+    if (driver !== "" && driver !== "local") review.adminOnly(`volume driver ${driver}`);
+  },
+  volumeSubpath: "any",
+  image: fields<MountedImage>({ subpath: "any", digest: "any", local: "any" }),
+};
+
+export function checkMount(mount: Mount, scope: ServiceScope): void {
+  const { review } = scope;
+  const { source, type } = mount;
+  applyRules(MOUNT_RULES, mount, scope);
+  if (readsLabels(source)) review.adminOnly(`a label in the mount source ${source}`);
+  else if (type === Mount_Type.VOLUME) checkVolume(mount, scope);
+  else if (type === Mount_Type.TMPFS || type === Mount_Type.IMAGE) return;
+  else if (source.split("/").includes("..")) review.adminOnly(`".." in the bind mount ${source}`);
+  else review.requireGrant(`the bind mount ${source}`, { kind: "bind", value: cleanPath(source) });
+}
+
+/** For the labels of containers and volumes, which tools and nodes attribute to a stack. */
+export function checkStackLabel(labels: Readonly<Record<string, string>>, { review }: Scope): void {
+  if (STACK_LABEL in labels && !review.owns({ labels }))
+    review.reject(`the label ${STACK_LABEL} must name one of the user's stacks (${review.stacksText})`);
+}
+
+/** The user's stack that a volume's name has as its prefix, preferring the one in the mount's labels. */
+export function stackOfVolume(user: NormalizedUser, mount: Mount, service: string): string | undefined {
+  const name = withServiceName({ text: mount.source, service });
+  const stacks = user.spec.stacks.filter((stack) => name.startsWith(`${stack}_`));
+  return stacks.find((stack) => stack === mount.volumeLabels[STACK_LABEL]) ?? stacks.sort().at(-1);
+}
+
+function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void {
+  const { source, volumeOptions, volumeStack } = mount;
+  const grant = { kind: "volume", value: source } as const;
+  const earlier = earlierVolumeMounts(mount, before);
+  // Options can mount any host path or device. A deployer can only keep those that an admin set.
+  if (Object.keys(volumeOptions).length > 0) {
+    const what = `the driver options of volume ${source || mount.target}`;
+    const isKept = earlier.some((had) => equalValues(had.volumeOptions, volumeOptions));
+    if (source === "" || !isKept || Object.values(volumeOptions).some(readsLabels)) review.adminOnly(`setting ${what}`);
+    else review.requireGrant(`keeping ${what}`, grant);
+    return;
+  }
+  if (source === "" || isGranted(review.user, grant)) return;
+  const name = withServiceName({ text: source, service: spec.name });
+  const stack = volumeStack ?? stackOfVolume(review.user, mount, spec.name);
+  const isKept = earlier.some((had) => had.volumeStack === volumeStack);
+  const isOwn = stack !== undefined && review.user.spec.stacks.includes(stack);
+  const isFree = isOwn && review.names.problem({ name, stack }) === undefined;
+  // Without `volumeStack`, the node checks nothing, so an admin must have given the service this volume.
+  if (volumeStack === undefined ? isFree && isKept : isFree || (isOwn && isKept)) return;
+  review.missingGrant(`using volume ${source}, which is not the stack's own,`, grant);
+}

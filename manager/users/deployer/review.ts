@@ -1,0 +1,105 @@
+// Collects everything that a deployer's request lacks, so that one denial names it all.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { type Grant, isGranted } from "../../../proto/model/users/grants.ts";
+import { denied, ownsStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { StackNames } from "./names.ts";
+
+export interface Labelled {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+const PROBLEMS_SHOWN_MAX = 20;
+const FLAGS_SHOWN_MAX = 40;
+const TEXT_LENGTH_MAX = 400;
+
+export function stackOf({ labels }: Pick<Labelled, "labels">): string | undefined {
+  return labels[STACK_LABEL];
+}
+
+/** Reads the user again, because a request can outlast a change of their grants. */
+export function currentUser(view: ReadTx, user: NormalizedUser): NormalizedUser {
+  const found = view.users.get(user.id);
+  if (found === undefined || found.suspended) throw denied(user, "was removed or suspended during this request");
+  return found;
+}
+
+export class Review {
+  readonly view: ReadTx;
+  /** The services and revisions before the request. `view` may already include its writes. */
+  readonly original: ReadTx;
+  readonly user: NormalizedUser;
+  readonly names: StackNames;
+  readonly #problems = new Set<string>();
+  /** The flags of `user update` that would fix problems. */
+  readonly #flags = new Set<string>();
+  #subject = "";
+
+  constructor(view: ReadTx, user: NormalizedUser, original: ReadTx = view) {
+    this.view = view;
+    this.original = original;
+    this.user = currentUser(view, user);
+    this.names = new StackNames(view, this.user);
+  }
+
+  /** Attributes the problems that `check` finds to an object, such as "service shop_web". */
+  about(subject: string, check: () => void): void {
+    const outer = this.#subject;
+    this.#subject = `${outer}${subject}: `;
+    check();
+    this.#subject = outer;
+  }
+
+  reject(problem: string): void {
+    this.#problems.add(`${this.#subject}${problem}`.slice(0, TEXT_LENGTH_MAX));
+  }
+
+  adminOnly(what: string): void {
+    this.reject(`${what} requires the admin role`);
+  }
+
+  /** `what` is the subject of "... requires the grant". */
+  requireGrant(what: string, grant: Grant): void {
+    if (!isGranted(this.user, grant)) this.missingGrant(what, grant);
+  }
+
+  missingGrant(what: string, { kind, value }: Grant): void {
+    const text = `${kind}=${value}`.slice(0, TEXT_LENGTH_MAX);
+    this.reject(`${what} requires the grant ${text}`);
+    this.#flags.add(`--allow-add ${/^[\w=/.:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`}`);
+  }
+
+  owns(object: Pick<Labelled, "labels">): boolean {
+    return ownsStack(this.user, stackOf(object));
+  }
+
+  /** Rejects an existing object outside the user's stacks. Returns whether it is theirs. */
+  requireOwned(object: Pick<Labelled, "labels">): boolean {
+    if (this.owns(object)) return true;
+    const stack = stackOf(object) ?? "";
+    if (stack === "") this.adminOnly("it belongs to no stack, so changing it");
+    else this.reject(`it belongs to stack ${stack}, which is not one of the user's stacks`);
+    return false;
+  }
+
+  /** Throws PermissionDenied if there are problems. `action` continues "may not ...". */
+  finish(action: string): void {
+    const problems = [...this.#problems];
+    if (problems.length === 0) return;
+    const lines = problems.slice(0, PROBLEMS_SHOWN_MAX);
+    if (problems.length > lines.length) lines.push(`and ${problems.length - lines.length} more`);
+    const flags = [...this.#flags].slice(0, FLAGS_SHOWN_MAX).join(" ");
+    const fix =
+      flags === "" ? "" : `\nan admin can allow this with \`tsswarm user update ${flags} ${this.user.spec.name}\``;
+    throw denied(this.user, `may not ${action}:${lines.map((line) => `\n  ${line}`).join("")}${fix}`);
+  }
+
+  /** The user's stacks, for messages. */
+  get stacksText(): string {
+    return shortList(this.user.spec.stacks, 5) || "none";
+  }
+}

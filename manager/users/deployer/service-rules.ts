@@ -1,0 +1,100 @@
+// The allow-list for a service's spec, down to its container.
+
+import type {
+  CronSchedule,
+  DisconnectPolicy,
+  EndpointSpec,
+  GlobalJob,
+  GlobalService,
+  Placement,
+  RebalancePolicy,
+  ReplicatedJob,
+  ReplicatedService,
+  Resources,
+  RestartPolicy,
+  ServiceSpec,
+  TaskSpec,
+  UpdateConfig,
+} from "../../../proto/gen/specs.ts";
+import { never } from "../../../proto/base/assert.ts";
+import { CONTAINER_RULES } from "./container-rules.ts";
+import { checkAttachment, checkPort } from "./network-rules.ts";
+import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
+
+/** limits.ts checks the totals. */
+const resources = fields<Resources>({
+  nanoCpus: "any",
+  memoryBytes: "any",
+  pids: "any",
+  generic: (generic, { review }) => {
+    for (const { kind } of generic) review.adminOnly(`the generic resource ${kind}`);
+  },
+  memorySwapBytes: "any",
+  memorySwappiness: "any",
+});
+
+const updateConfig = fields<UpdateConfig>({
+  ...{ parallelism: "any", delayMs: "any", monitorMs: "any", failureAction: "any" },
+  ...{ maxFailureRatio: "any", order: "any", progressDeadlineMs: "any" },
+});
+
+const schedule = fields<CronSchedule>({ expression: "any", timeZone: "any", concurrency: "any" });
+
+export const TASK_RULES: Rules<TaskSpec> = {
+  container: fields(CONTAINER_RULES),
+  limits: resources,
+  reservations: resources,
+  restart: fields<RestartPolicy>({
+    condition: "any",
+    delayMs: "any",
+    maxAttempts: "any",
+    windowMs: "any",
+    maxDelayMs: "any",
+  }),
+  placement: fields<Placement>({
+    ...{ constraints: "any", maxReplicasPerNode: "any", preferences: "any", platforms: "any" },
+    ...{ strategy: "any", affinities: "any", imagePlatforms: "any" },
+  }),
+  forceUpdate: "any",
+  networks: each(checkAttachment),
+};
+
+export const SERVICE_RULES: Rules<ServiceSpec> = {
+  // changes.ts checks the name and the labels.
+  name: "any",
+  labels: "any",
+  task: fields(TASK_RULES),
+  mode: checkMode,
+  endpoint: fields<EndpointSpec>({ ports: each(checkPort), mode: "any" }),
+  update: updateConfig,
+  rollback: updateConfig,
+  onDisconnect: fields<DisconnectPolicy>({ action: "any", replaceAfterMs: "any" }),
+  rebalance: fields<RebalancePolicy>({ automatic: "any", movesPerMinute: "any" }),
+  minAvailable: "any",
+  onVolumeUnavailable: "any",
+  // changes.ts checks it, even in a reduction.
+  dockerForm: "any",
+};
+
+function checkMode(mode: NonNullable<ServiceSpec["mode"]>, scope: ServiceScope): void {
+  switch (mode.$case) {
+    case "replicated":
+      applyRules<ReplicatedService, ServiceScope>({ replicas: "any" }, mode.value, scope);
+      break;
+    case "global":
+      applyRules<GlobalService, ServiceScope>({}, mode.value, scope);
+      break;
+    case "replicatedJob":
+      applyRules<ReplicatedJob, ServiceScope>(
+        { maxConcurrent: "any", totalCompletions: "any", schedule },
+        mode.value,
+        scope,
+      );
+      break;
+    case "globalJob":
+      applyRules<GlobalJob, ServiceScope>({ schedule }, mode.value, scope);
+      break;
+    default:
+      never(mode);
+  }
+}

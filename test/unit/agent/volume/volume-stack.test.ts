@@ -1,0 +1,30 @@
+// Tests that a node gives a deployer's task only the volumes of its stack.
+
+import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { LocalVolumes } from "../../../../agent/index.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { systemRandom } from "../../../../proto/base/random.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+
+test("a new volume gets the stack's label, and an existing one must have it", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), "tsswarm-volume-stack-"));
+  t.after(() => rm(dir, { recursive: true, force: true }));
+  const volumes = new LocalVolumes({ dir, clock: systemClock, random: systemRandom, logger: silentLogger });
+  await volumes.open();
+  const hold = (name: string, stack?: string): Promise<unknown> => {
+    const use = { name, stack, driver: "", labels: {}, options: {}, target: "/data", image: undefined };
+    return volumes.hold({ containerId: "c1", task: "web.1", uses: [use] }, t.signal);
+  };
+  await hold("a_b_data", "a_b");
+  await hold("a_b_data", "a_b");
+  assert.deepEqual(volumes.get("a_b_data").labels, { [STACK_LABEL]: "a_b" });
+  await hold("a_b_data");
+  await hold("a_unlabelled");
+  for (const name of ["a_b_data", "a_unlabelled"])
+    await assert.rejects(hold(name, "a"), new RegExp(`does not belong to stack a: .* grant volume=${name}`));
+});

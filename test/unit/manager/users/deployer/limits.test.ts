@@ -1,0 +1,100 @@
+// Tests the caps on a deployer's replicas, CPU and memory, and the exclusion of managers.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CronSchedule_Concurrency, NodeRole, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
+import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
+import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { Bench, type Fields, assertDenied, replicas, service } from "./support/bench.ts";
+
+const MIB = 1_048_576;
+const named = (name: string, count: number): NormalizedServiceSpec => service({}, {}, { name, ...replicas(count) });
+const job = (value: Fields): Fields => ({ mode: { $case: "replicatedJob", value } });
+const overlapping = { expression: "@hourly", concurrency: CronSchedule_Concurrency.ALLOW };
+
+const COUNTS: readonly (readonly [string, number, Fields])[] = [
+  ["replicas", 4, replicas(4)],
+  ["a start-first update", 6, { ...replicas(4), update: { order: UpdateConfig_Order.START_FIRST, parallelism: 2 } }],
+  [
+    "a start-first rollback of all",
+    8,
+    { ...replicas(4), rollback: { order: UpdateConfig_Order.START_FIRST, parallelism: 0 } },
+  ],
+  ["a global service", 3, { mode: { $case: "global", value: {} } }],
+  ["a global job", 3, { mode: { $case: "globalJob", value: {} } }],
+  ["a job", 2, job({ totalCompletions: 50, maxConcurrent: 2 })],
+  ["overlapping runs", 20, job({ totalCompletions: 2, schedule: overlapping })],
+];
+
+for (const [title, count, fields] of COUNTS)
+  test(`${title} count as ${count} tasks`, async () => {
+    const bench = await Bench.open();
+    const spec = service({}, {}, fields);
+    const pattern = new RegExp(`replicas: the user's stacks would total ${count}, and the limit is ${count - 1}`);
+    bench.limit({ replicas: count - 1 });
+    await assertDenied(bench.ci.planService({ id: "", spec }, LOCAL), pattern);
+    await assertDenied(bench.create(spec), pattern);
+    bench.limit({ replicas: count });
+    await bench.create(spec);
+  });
+
+test("over the limit, services can shrink and change but not grow", async () => {
+  const bench = await Bench.open();
+  await bench.create(named("shop_a", 5));
+  await bench.create(named("shop_b", 1));
+  bench.limit({ replicas: 3 });
+  await bench.update(named("shop_a", 4));
+  await bench.update(service({ image: "web:2" }, {}, { name: "shop_b" }));
+  await assertDenied(bench.update(named("shop_b", 2)), /would total 6/);
+  await bench.update(named("shop_a", 1));
+  await bench.update(named("shop_b", 2));
+});
+
+test("a cap on CPU or memory needs limits, and counts reservations and canaries", async () => {
+  const bench = await Bench.open();
+  const sized = (mebibytes: number, count: number, more: Fields = {}): NormalizedServiceSpec =>
+    service({}, { limits: { nanoCpus: 1e8, memoryBytes: mebibytes * MIB, ...more } }, replicas(count));
+  bench.limit({ nanoCpus: 1e9, memoryBytes: 100 * MIB });
+  await assertDenied(bench.create(service()), /needs --limit-cpu.*\n.*needs --limit-memory/);
+  await assertDenied(bench.create(sized(10, 1, { memorySwapBytes: -1 })), /swap/);
+  await assertDenied(bench.create(sized(10, 2, { nanoCpus: 1e9 })), /CPUs: the user's stacks would total 2/);
+  await assertDenied(bench.create(sized(60, 2)), /memory: the user's stacks would total 120/);
+  await assertDenied(bench.create(service({}, { ...sized(10, 1).task, reservations: { nanoCpus: 2e9 } })), /CPUs/);
+  await bench.create(sized(100, 1));
+  await assertDenied(bench.update(sized(10, 10), { canary: 1 }), /memory: the user's stacks would total 1000/);
+  await bench.update(sized(10, 10));
+});
+
+test("a deploy may move replicas between services, and holds its share until it ends", async () => {
+  const bench = await Bench.open();
+  const stack = (a: number, b: number): StackSpec => ({
+    ...StackSpec.create({ name: "shop" }),
+    services: [named("shop_a", a), named("shop_b", b)].map((spec) => ({ ...StackService.create(), spec })),
+  });
+  bench.limit({ replicas: 4 });
+  for (const dryRun of [true, false]) await assertDenied(bench.submit(stack(3, 2), { dryRun }), /would total 5/);
+  await bench.submit(stack(3, 1));
+  await assertDenied(bench.create(named("shop_c", 1)), /would total 5/);
+  bench.finish();
+  await bench.submit(stack(1, 3));
+});
+
+test("a user who is excluded from managers gets a constraint, and cannot roll back to a spec without it", async () => {
+  const bench = await Bench.open();
+  for (const id of ["n1", "n2", "n3"])
+    bench.fake.changeNode(id, (node) => ({
+      ...node,
+      spec: { ...node.spec, role: id === "n3" ? NodeRole.WORKER : NodeRole.MANAGER },
+      role: id === "n3" ? NodeRole.WORKER : NodeRole.MANAGER,
+    }));
+  await bench.createAsAdmin(service());
+  bench.limit({ excludeManagers: true });
+  await bench.update(service({ image: "web:2" }, {}, replicas(3)));
+  bench.fake.settle();
+  assert.deepEqual(
+    bench.fake.running(bench.service("shop_web").id).map(({ nodeId }) => nodeId),
+    ["n3", "n3", "n3"],
+  );
+  await assertDenied(bench.update(service(), { rollbackTo: 1 }), /needs the constraint node.role!=manager/);
+});
