@@ -28,6 +28,9 @@ export interface Failures {
   readonly failureOf: (trailers: IncomingHttpHeaders) => Error | undefined;
 }
 
+const PING_MS = 5_000;
+const MISSED_PINGS_MAX = 3;
+
 export class GrpcClient {
   readonly #failures: Failures;
   readonly #session: ClientHttp2Session;
@@ -45,6 +48,16 @@ export class GrpcClient {
 
   close(): void {
     this.#session.destroy();
+  }
+
+  /** Closes the connection if the peer stops answering. It counts pings, not time, because this process may be suspended. */
+  keepAlive(): void {
+    let unanswered = 0;
+    const timer = setInterval(() => {
+      if (unanswered++ >= MISSED_PINGS_MAX) this.#session.destroy(new Error("it stopped responding"));
+      else if (!this.#session.destroyed) this.#session.ping((error) => (unanswered = error === null ? 0 : unanswered));
+    }, PING_MS).unref();
+    void this.closed.then(() => clearInterval(timer));
   }
 
   unary<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): Promise<B> {

@@ -17,6 +17,8 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   /** Opens a raw connection to Docker's API. */
   readonly dial: () => Promise<Hijacked>;
   readonly isRemote: () => Promise<boolean>;
+  /** Whether the caller is a viewer or deployer, whose attempts to use node-level objects are denied and audited. */
+  readonly isLimitedUser: () => Promise<boolean>;
   /** How the daemon was last started. Undefined if it is remote or has not run since the host booted. */
   readonly daemonArguments: () => Promise<DaemonArguments | undefined>;
 }
@@ -32,6 +34,8 @@ export function createDaemonClient(transports: Transports): DaemonClient {
     system: async () => new (await import("./system.ts")).SystemClient(transports),
     dial: async () => (await import("./hijacked.ts")).hijacked(await (await http()).dial()),
     isRemote: () => isRemote(transports),
+    isLimitedUser: async () =>
+      (await transports.mayBeUser?.()) === true && (await import("./remote/role.ts")).isLimitedUser(transports),
     daemonArguments: async () => {
       const path = await socketPath?.();
       if (path === undefined) return undefined;

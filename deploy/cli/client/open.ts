@@ -59,6 +59,7 @@ export function openClient(
     local: async () => (await transports()).local(),
     control: async () => (await transports()).control(),
     http: async () => (await transports()).http(),
+    mayBeUser: async () => (await (await transports()).mayBeUser?.()) ?? false,
     socketPath: async () => (await transports()).socketPath?.(),
     signal: calls.signal,
   });

@@ -15,6 +15,8 @@ export interface Transports {
   readonly http: () => Promise<HttpTransport>;
   /** The path of the socket that identifies the daemon. Undefined for a remote daemon. */
   readonly socketPath?: () => Promise<string | undefined>;
+  /** Whether the connection may be that of a user with a role, rather than of root. */
+  readonly mayBeUser?: () => Promise<boolean>;
   /** Cancels all calls. */
   readonly signal: AbortSignal;
 }

@@ -62,7 +62,7 @@ async function find(context: Context, ref: string, { size = false, type }: Inspe
 }
 
 async function* availableKinds(context: Context): AsyncGenerator<ObjectKind> {
-  yield* LOCAL_KINDS;
+  yield* (await context.isLimitedUser()) ? (["network"] as const) : LOCAL_KINDS;
   if (await (await context.system()).isManager()) yield* CLUSTER_KINDS;
 }
 

@@ -38,10 +38,12 @@ async function resolveTarget(
   ref: string,
 ): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {
   // A 0.1.0 daemon has no container API. An unreachable daemon is reported by the call below.
-  const found = await context
-    .containers()
-    .then((containers) => containers.inspect(ref))
-    .catch(() => undefined);
+  const found = (await context.isLimitedUser())
+    ? undefined
+    : await context
+        .containers()
+        .then((containers) => containers.inspect(ref))
+        .catch(() => undefined);
   const container = found && { id: found.Id, exec: execInContainer };
   if (container !== undefined && (found?.Name === `/${ref}` || ref.length >= SHORT_ID)) return container;
   try {

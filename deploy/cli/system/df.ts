@@ -84,9 +84,9 @@ async function gatherUsage(context: Context): Promise<Usage> {
     imagesBytes += part.imagesBytes;
     imagesReclaimableBytes += part.imagesReclaimableBytes;
   }
-  const cache = await cacheRecords(context).catch((error: unknown) => {
+  const cache = await cacheRecords(context).catch(async (error: unknown) => {
     // An older daemon has no HTTP API and no build cache.
-    if (isSwarmError(error, "Unavailable")) return [];
+    if (isSwarmError(error, "Unavailable") && !(await context.isRemote())) return [];
     throw error;
   });
   return { images, containers, volumes, cache, imagesBytes, imagesReclaimableBytes };

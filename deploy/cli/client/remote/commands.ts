@@ -9,12 +9,18 @@ const NAMED_NODE = /^(swarm (init|join|leave)|system (restore|shutdown))$/;
 /** They delete a node's data, so they go only to the first endpoint. */
 const NO_FAILOVER = /^((system|container|image|volume|network|builder) prune|(container|image|volume) rm|rmi?)$/;
 
+export interface Candidates extends StoredContext {
+  /** Whether an endpoint that is no longer a manager is skipped. */
+  readonly needsManager: boolean;
+}
+
 /** Returns the context with the endpoints that `command` may use. Throws FailedPrecondition if there are none. */
 export function contextFor(
   command: string,
-  context: StoredContext,
+  stored: StoredContext,
   { selection, target }: { readonly selection: Selection; readonly target: Target },
-): StoredContext {
+): Candidates {
+  const context = { ...stored, needsManager: stored.endpoints.length > 1 };
   if (command === "doctor")
     throw new SwarmError(
       "FailedPrecondition",

@@ -4,8 +4,8 @@ import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import { type Endpoint, parseEndpoint } from "../../contexts/endpoint.ts";
-import type { StoredContext } from "../../contexts/parse.ts";
 import { HttpTransport } from "../http.ts";
+import type { Candidates } from "./commands.ts";
 import { Link, unreachable } from "./link.ts";
 import { type SshOptions, sshDial } from "./ssh.ts";
 import { checkNotExpired, describeTlsError, tlsDial } from "./tls.ts";
@@ -22,12 +22,8 @@ export interface Chosen {
   readonly skipped?: string | undefined;
 }
 
-/** Prefers earlier endpoints. With several, only managers qualify. Throws if none does. */
-export async function chooseEndpoint(
-  context: StoredContext,
-  options: SshOptions,
-  signal: AbortSignal,
-): Promise<Chosen> {
+/** Prefers earlier endpoints. Throws if none is usable. */
+export async function chooseEndpoint(context: Candidates, options: SshOptions, signal: AbortSignal): Promise<Chosen> {
   const endpoints = context.endpoints.map(parseEndpoint);
   if (context.tls !== undefined) checkNotExpired(context.tls);
   const links: Link[] = [];
@@ -58,7 +54,7 @@ export async function chooseEndpoint(
 
 function open(
   endpoint: Endpoint,
-  { context, ...options }: SshOptions & { readonly context: StoredContext },
+  { context, ...options }: SshOptions & { readonly context: Candidates },
   signal: AbortSignal,
 ): { readonly link: Link; readonly probe: () => Promise<Chosen> } {
   const { url } = endpoint;
@@ -80,7 +76,7 @@ function open(
         throw probeFailure(url, error);
       },
     );
-    if (context.endpoints.length > 1 && role !== "active/manager") throw unreachable(url, "it is not a manager");
+    if (context.needsManager && role !== "active/manager") throw unreachable(url, "it is not a manager");
     return { link, isClusterPort };
   };
   return { link, probe };

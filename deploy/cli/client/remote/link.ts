@@ -35,13 +35,9 @@ export class Link extends Agent {
     );
   }
 
-  // The default methods work only with TCP sockets.
+  // The default works only with sockets.
   override keepSocketAlive(): boolean {
     return true;
-  }
-
-  override reuseSocket(): void {
-    return undefined;
   }
 }
 

@@ -3,18 +3,20 @@
 
 import { abortable } from "../../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import type { StoredContext } from "../../contexts/parse.ts";
 import { resolveSelection } from "../../contexts/resolve.ts";
 import { type Selection, type Target, socketPathOf } from "../../contexts/selection.ts";
 import { HttpTransport } from "../http.ts";
 import { openHttpTransport } from "../open-http.ts";
 import type { Transports } from "../transports.ts";
-import { contextFor } from "./commands.ts";
+import { type Candidates, contextFor } from "./commands.ts";
 import { type Chosen, chooseEndpoint } from "./failover.ts";
 import { Link, closeOnAbort } from "./link.ts";
 import { refreshManagers } from "./refresh.ts";
 import type { Connect } from "./rpc.ts";
+import { SSH_CONNECT_MS } from "./ssh.ts";
 import { dialNode, upgradeToRpc } from "./upgrade.ts";
+
+const UPGRADE_MS = 20_000;
 
 export interface RemoteOptions {
   readonly target: Target;
@@ -36,13 +38,13 @@ export function openRemote(options: RemoteOptions): Transports | string {
   const path = socketPathOf(all.endpoints[0] ?? "");
   if (path !== undefined && target.node === undefined) return path;
   const context = contextFor(command, all, options);
+  const upgradeMs = UPGRADE_MS + (context.endpoints.some((url) => url.startsWith("ssh:")) ? SSH_CONNECT_MS : 0);
   let ready: Link | undefined;
   const link = shared(async () => (ready = await openLink(context, options)));
   const sessions = new WeakMap<Link, Connect>();
   const session = async (to: Link): ReturnType<Connect> => {
     const { reconnecting } = await import("./rpc.ts");
-    const connect =
-      sessions.get(to) ?? reconnecting(to.peer, () => upgradeToRpc(new HttpTransport(to, to.signal), to.peer));
+    const connect = sessions.get(to) ?? reconnecting(to.peer, () => upgradeToRpc(to, upgradeMs));
     sessions.set(to, connect);
     return connect();
   };
@@ -67,11 +69,12 @@ export function openRemote(options: RemoteOptions): Transports | string {
       const { ControlService } = await import("../../../../proto/gen/control.ts");
       return (await import("./rpc.ts")).createRemoteClient(ControlService, controlSession);
     },
+    mayBeUser: () => Promise.resolve(context.tls !== undefined && target.node === undefined),
     signal,
   };
 }
 
-async function openLink(context: StoredContext, options: RemoteOptions): Promise<Link> {
+async function openLink(context: Candidates, options: RemoteOptions): Promise<Link> {
   const { node } = options.target;
   const path = socketPathOf(context.endpoints[0] ?? "");
   const through = (manager: (signal: AbortSignal) => HttpTransport, ref: string): Link => {
@@ -87,7 +90,7 @@ async function openLink(context: StoredContext, options: RemoteOptions): Promise
   return node === undefined ? link : through((signal) => new HttpTransport(link, signal), node);
 }
 
-async function openManager(context: StoredContext, options: RemoteOptions): Promise<Chosen> {
+async function openManager(context: Candidates, options: RemoteOptions): Promise<Chosen> {
   const { closed, mayPrompt, selection, target, warn } = options;
   const { env } = target;
   const chosen = await chooseEndpoint(context, { env, mayPrompt }, closed);

@@ -12,7 +12,7 @@ import { type Dial, closeOnAbort, unreachable } from "./link.ts";
 
 const PING = "HEAD /_ping HTTP/1.1\r\nHost: tsswarm\r\n\r\n";
 /** Long enough to answer ssh's prompts. */
-const CONNECT_MS = 120_000;
+export const SSH_CONNECT_MS = 120_000;
 const TEXT_LENGTH_MAX = 4_096;
 /** A ControlMaster can keep stderr open after ssh has exited. */
 const STDERR_MS = 200;
@@ -38,7 +38,7 @@ async function connect(endpoint: SshEndpoint, options: SshOptions, signal: Abort
   signal.throwIfAborted();
   const stream = streamOf(start(endpoint, options), endpoint.url);
   closeOnAbort(stream, signal);
-  const timer = setTimeout(() => stream.destroy(unreachable(endpoint.url, "ssh timed out")), CONNECT_MS).unref();
+  const timer = setTimeout(() => stream.destroy(unreachable(endpoint.url, "ssh timed out")), SSH_CONNECT_MS).unref();
   try {
     stream.write(PING);
     for (let head = ""; !head.endsWith("\r\n\r\n");) {
@@ -107,7 +107,8 @@ function streamOf(child: ChildProcessWithoutNullStreams, url: string): Duplex {
     );
   };
   finish().catch((error: unknown) => stream.destroy(unreachable(url, `cannot run ssh: ${errorText(error)}`, error)));
-  return stream;
+  // An HTTP agent calls this when it reuses a connection.
+  return Object.assign(stream, { ref: () => stream });
 }
 
 function explain(code: number, reason: string): string {
