@@ -70,7 +70,8 @@ test("calls keep the daemon's error codes, time limits, and the end of an upload
   await assert.rejects(control.getCluster({}, { signal: t.signal, timeoutMs: 20 }), { code: "DeadlineExceeded" });
   await assert.rejects(control.getNode({ ref: "m1" }, t), /does not know this call/);
   async function* chunks(failure?: Error) {
-    for (let at = 0; at < 8; at++) yield await Promise.resolve(ImageUpload.create({ chunk: Buffer.alloc(200_000) }));
+    for (let at = 0; at < 8; at++)
+      yield await Promise.resolve(ImageUpload.create({ part: { $case: "chunk", value: Buffer.alloc(200_000) } }));
     if (failure !== undefined) throw failure;
   }
   await assert.rejects(Array.fromAsync(local.loadImage(chunks(new Error("disk failed")), t)), /disk failed/);
