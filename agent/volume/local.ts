@@ -47,7 +47,7 @@ export interface VolumeUse extends VolumeRequest {
   readonly target: string;
   /** The directory in the volume that is mounted. Empty or absent for all of it. */
   readonly subpath?: string;
-  /** The stack that the volume must belong to. A new volume gets its label. */
+  /** The stack that the volume must belong to, without driver options. A new volume gets its label. */
   readonly stack?: string | undefined;
   /** The image directory from which that directory is populated if it is empty. */
   readonly image: ImageDirectory | undefined;
@@ -307,11 +307,7 @@ export class LocalVolumes {
     const { stack } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
     const record = await this.#ensure({ ...use, labels }, owner);
-    if (stack !== undefined && record.labels[STACK_LABEL] !== stack)
-      throw new SwarmError(
-        "PermissionDenied",
-        `volume ${use.name} exists on this node and does not belong to stack ${stack}: use another name, or deploy again with the grant volume=${use.name}`,
-      );
+    if (stack !== undefined) checkStack(record, stack);
     const path = this.#path(use.name);
     await this.#content.mount(record, path, signal);
     const { image, subpath = "" } = use;
@@ -397,6 +393,17 @@ export class LocalVolumes {
   #temporary(): string {
     return join(this.#options.dir, TMP, Buffer.from(this.#options.random.bytes(8)).toString("hex"));
   }
+}
+
+/** Driver options can make a volume any path of the host. */
+function checkStack({ labels, name, options }: VolumeRecord, stack: string): void {
+  const isOwn = labels[STACK_LABEL] === stack;
+  if (isOwn && Object.keys(options).length === 0) return;
+  const problem = isOwn ? "has driver options" : `does not belong to stack ${stack}`;
+  throw new SwarmError(
+    "PermissionDenied",
+    `volume ${name} exists on this node and ${problem}: use another name, or deploy again with the grant volume=${name}`,
+  );
 }
 
 function anonymous<T extends VolumeRequest>(request: T, name: string): T {

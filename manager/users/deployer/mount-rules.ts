@@ -82,10 +82,14 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   if (source === "" || isGranted(review.user, grant)) return;
   const name = withServiceName({ text: source, service: spec.name });
   const stack = volumeStack ?? stackOfVolume(review.user, mount, spec.name);
-  const isKept = earlier.some((had) => had.volumeStack === volumeStack);
+  // Without `volumeStack`, the node checks nothing, so an admin must have declared it as a plain volume of the stack.
+  const isDeclared = (had: Mount): boolean =>
+    had.volumeLabels[STACK_LABEL] === stack && Object.keys(had.volumeOptions).length === 0;
+  const isKept =
+    earlier.length > 0 &&
+    earlier.every((had) => had.volumeStack === volumeStack && (volumeStack !== undefined || isDeclared(had)));
   const isOwn = stack !== undefined && review.user.spec.stacks.includes(stack);
   const isFree = isOwn && review.names.problem({ name, stack }) === undefined;
-  // Without `volumeStack`, the node checks nothing, so an admin must have given the service this volume.
   if (volumeStack === undefined ? isFree && isKept : isFree || (isOwn && isKept)) return;
-  review.missingGrant(`using volume ${source}, which is not the stack's own,`, grant);
+  review.missingGrant(`using volume ${source}, which is not a plain volume of the stack,`, grant);
 }

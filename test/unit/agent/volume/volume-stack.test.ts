@@ -25,6 +25,9 @@ test("a new volume gets the stack's label, and an existing one must have it", as
   assert.deepEqual(volumes.get("a_b_data").labels, { [STACK_LABEL]: "a_b" });
   await hold("a_b_data");
   await hold("a_unlabelled");
+  const options = { type: "none", o: "bind", device: dir };
+  await volumes.create({ name: "a_bound", driver: "", labels: { [STACK_LABEL]: "a" }, options }, t.signal);
+  await assert.rejects(hold("a_bound", "a"), /has driver options/);
   for (const name of ["a_b_data", "a_unlabelled"])
     await assert.rejects(hold(name, "a"), new RegExp(`does not belong to stack a: .* grant volume=${name}`));
 });

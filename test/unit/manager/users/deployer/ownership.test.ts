@@ -205,3 +205,18 @@ test("an admin's volume options can be kept with a grant, but not changed", asyn
   await assertDenied(bench.update(nfs("web:2", ":/bank")), /requires the admin role/);
   await bench.update(nfs("web:2", ":/shop"));
 });
+
+test("a volume that an admin mounted needs a grant, unless it was declared as a plain volume of the stack", async () => {
+  const cases = [
+    { fields: { volumeLabels: SHOP }, isFree: true },
+    { fields: {}, isFree: false },
+    { fields: { volumeLabels: SHOP, volumeOptions: { type: "none", o: "bind", device: "/srv" } }, isFree: false },
+  ];
+  for (const { fields, isFree } of cases) {
+    const bench = await Bench.open();
+    const mount = { type: Mount_Type.VOLUME, source: "shop_data", target: "/data" };
+    await bench.createAsAdmin(service({ mounts: [{ ...mount, ...fields }] }));
+    const update = bench.update(service({ image: "web:2", mounts: [{ ...mount, volumeLabels: SHOP }] }));
+    await (isFree ? update : assertDenied(update, /grant volume=shop_data/));
+  }
+});
