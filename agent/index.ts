@@ -28,6 +28,8 @@ export { UNKNOWN_AUTHORITY } from "./image/registry/connection-error.ts";
 export { retryAfter } from "./image/registry/registry-error.ts";
 export { type RegistrySettings, checkInsecure, checkMirror } from "./image/registry/settings.ts";
 export { ImageLookup } from "./image/lookup/lookup.ts";
+export { RestrictedImages } from "./image/restricted/restricted-images.ts";
+export { parseNewTag } from "./image/store/naming.ts";
 export { Transfers } from "./image/transfer/transfers.ts";
 export { createVolumeHandlers, volumeMessage } from "./volume/handlers.ts";
 export { VolumeReporter } from "./volume/reporter.ts";

@@ -18,6 +18,7 @@ import type { Random } from "../proto/base/random.ts";
 import type { NodeDescription } from "../proto/gen/objects.ts";
 import type { AddressPool, GenericResource, RegistryLogin, Ulimit } from "../proto/gen/specs.ts";
 import { parseImageReference } from "../proto/model/image/reference.ts";
+import type { ImageRights } from "../proto/model/users/images.ts";
 import type { ReservedPort } from "../proto/model/network/reserved-ports.ts";
 import { RedisSink } from "./redis/sink.ts";
 import { CacheRecords } from "./builder/cache/records.ts";
@@ -41,6 +42,8 @@ import { ImagePeers } from "./image/peers/peers.ts";
 import { ImageProvider } from "./image/provide.ts";
 import { registryOrigin } from "./image/transfer/registry-access.ts";
 import { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";
+import { isNodeLocal } from "./image/registry/address-rule.ts";
+import { RestrictedImages } from "./image/restricted/restricted-images.ts";
 import { Transfers } from "./image/transfer/transfers.ts";
 import { ExitedRuns } from "./stats/exited-runs.ts";
 import { samplePorts } from "./stats/port-sample.ts";
@@ -103,6 +106,8 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
 export interface AgentComponents {
   readonly images: ImageStore;
   readonly lookup: ImageLookup;
+  /** The images and registries as a deployer may use them. */
+  readonly restrictImages: (rights: ImageRights) => RestrictedImages;
   readonly transfers: Transfers;
   readonly registries: RegistryClient;
   /** Transfers images between nodes. */
@@ -238,6 +243,7 @@ export async function openAgentComponents(
     random,
     logger: logger.child("registries"),
   });
+  const untrusted = new RegistryClient({ ...registries.options, forbids: isNodeLocal });
   const logins = new ClusterCredentials(clock);
   const loginsFor = async (
     registry: string,
@@ -248,9 +254,10 @@ export async function openAgentComponents(
     const own = await hostCredentials(registry, until);
     return [...shared, ...own];
   };
+  const findTag: ImageLookupOptions["findTag"] = (tag, until) => peers.tracker.findTag(tag, until);
+  const lookups = { images, registries, clock, findTag, hostname: nodeHostname };
   const lookup = new ImageLookup({
-    ...{ images, registries, clock, hostname: nodeHostname },
-    findTag: (tag, until) => peers.tracker.findTag(tag, until),
+    ...lookups,
     pinnedAs: options.pinnedAs,
     loginsFor: async (registry, serviceId, until) => [
       ...options.managerCredentials(registry, serviceId),
@@ -349,6 +356,7 @@ export async function openAgentComponents(
     redis,
     peers,
     lookup,
+    restrictImages: (rights) => new RestrictedImages({ ...lookups, untrusted, hostCredentials }, rights),
     transfers,
     registries,
     volumes,

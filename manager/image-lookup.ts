@@ -6,17 +6,23 @@ import type { RegistryLogin } from "../proto/gen/specs.ts";
 import { tagOfImage } from "../proto/model/image/reference.ts";
 import { credentialsForPull } from "../proto/model/image/registry-credentials.ts";
 import { pinnedImageOf } from "../proto/model/image/service-image.ts";
-import type { ReadTx } from "./store/tx.ts";
+import type { ImageRights } from "../proto/model/users/images.ts";
+import type { NormalizedUser } from "../proto/model/users/user.ts";
+import type { Store } from "./store/store.ts";
+import { imageRightsOf } from "./users/images/rights.ts";
 
 export interface ImageLookupState {
   /** Returns the images that services pin under a tag ("web:latest"), most recently updated service first. */
   pinnedAs(tag: string): readonly PinnedImage[];
   /** Returns credentials, best first. `serviceId` is empty for a new service. */
   loginsFor(registry: string, serviceId: string): readonly RegistryLogin[];
+  rightsOf(deployer: NormalizedUser): ImageRights;
 }
 
-export function imageLookupState(view: ReadTx): ImageLookupState {
+export function imageLookupState(store: Pick<Store, "view">): ImageLookupState {
+  const view = store.view();
   return {
+    rightsOf: (deployer) => imageRightsOf(store, deployer),
     pinnedAs: (tag) =>
       [...view.services.all()]
         .filter(({ pendingDelete, spec }) => !pendingDelete && tagOfImage(spec.task.container.image) === tag)

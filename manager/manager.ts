@@ -320,7 +320,7 @@ export class Manager implements GroupManager {
   }
 
   lookupState(): ImageLookupState {
-    return imageLookupState(this.#store.view());
+    return imageLookupState(this.#store);
   }
 
   events(): EventReader {

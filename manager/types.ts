@@ -17,6 +17,7 @@ import type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.t
 import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./rpc/network.ts";
 import type { HistoryQueries } from "./history/query/handlers.ts";
+import type { VerifyImage } from "../proto/model/users/images.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { UserDirectory } from "./users/directory.ts";
@@ -34,6 +35,8 @@ export interface GroupManagerOptions {
   readonly redis?: RecordSink | undefined;
   /** If unset, no alerts are sent. */
   readonly postWebhook?: PostWebhook | undefined;
+  /** If unset, deployers cannot run images from registries. */
+  readonly verifyImage?: VerifyImage | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -11,6 +11,7 @@ import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
+import { isNodeLocal } from "../image/registry/address-rule.ts";
 import { parseNewTag } from "../image/store/naming.ts";
 import { BuildCache } from "./cache/cache.ts";
 import { mountKey } from "./cache/keys.ts";
@@ -55,6 +56,8 @@ export class ImageBuilder implements Builder {
 
   async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(parseNewTag))] : [];
+    // Fail before any step runs. The export checks again.
+    request.restriction?.images.claim(tags);
     const stop = childSignal(signal);
     const building = this.#builds.run(
       () => this.#withJob(request, stop.signal, (job) => build(job, tags)),
@@ -99,8 +102,10 @@ export class ImageBuilder implements Builder {
     const used = held.use(this.#cache.use());
     const lease = held.use(await images.building.lease(signal));
     held.defer(() => removeTree(dir));
+    const { restriction } = request;
+    const forbids = restriction === undefined ? undefined : isNodeLocal;
     const files = held.use(
-      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger }),
+      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger, forbids }),
     );
     let dirs = 0;
     const newDirectory = async (): Promise<string> => {
@@ -110,6 +115,7 @@ export class ImageBuilder implements Builder {
     };
     const deps = {
       ...this.#options,
+      registries: restriction?.images.registries ?? this.#options.registries,
       request,
       used,
       lease,
@@ -172,7 +178,8 @@ async function prepareRuns({ cache, request }: Job, { stages }: Plan, blame: Bla
     for (const { action, ...step } of steps) {
       if (action?.kind !== "run") continue;
       await blame(step, () => checkAllowed(action, request.run));
-      for (const mount of action.mounts) if (ignoresCache && mount.kind === "cache") emptied.add(mountKey(mount));
+      for (const mount of action.mounts)
+        if (ignoresCache && mount.kind === "cache") emptied.add(mountKey(request, mount));
     }
   }
   if (emptied.size > 0) await cache.prune({ all: true, matches: ({ id }) => emptied.has(id) });

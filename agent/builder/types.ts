@@ -3,6 +3,7 @@
 
 import type { RegistryLogin, Ulimit } from "../../proto/gen/specs.ts";
 import type { Duplex } from "node:stream";
+import type { RestrictedImages } from "../image/restricted/restricted-images.ts";
 import type { Lines } from "./dockerfile/types.ts";
 
 export interface Builder {
@@ -43,6 +44,14 @@ export interface BuildRequest {
    * `registry` is a host such as "docker.io" or "localhost:5000". These credentials are tried before the node's own.
    */
   readonly login?: (registry: string, signal: AbortSignal) => Promise<RegistryLogin | undefined>;
+  /** Set for a deployer's build. The daemon has already checked its options. */
+  readonly restriction?: BuildRestriction;
+}
+
+export interface BuildRestriction {
+  /** Builds share cached steps and cache mounts only within the same scope. */
+  readonly cacheScope: string;
+  readonly images: RestrictedImages;
 }
 
 /** Forwards one connection to the agent until either end closes. */

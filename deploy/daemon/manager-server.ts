@@ -128,6 +128,7 @@ export function managerOptions(
       return environment;
     }),
     redis: options.components.redis,
+    verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,
     random,
     logger: logger.child("manager"),

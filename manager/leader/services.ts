@@ -37,6 +37,7 @@ import { simulateService, simulateDrain } from "./dry-run.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
 import { authorizeControl } from "../users/authorize-control.ts";
+import type { AdmissionDeps } from "../users/images/admit.ts";
 
 export interface LeaderServicesOptions {
   readonly term: number;
@@ -46,6 +47,7 @@ export interface LeaderServicesOptions {
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly alerts?: Alerts | undefined;
+  readonly verifyImage?: AdmissionDeps["verifyImage"];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -98,7 +100,7 @@ export class LeaderServices {
       ...{ store, streams, clock, random, logger: logger.child("images") },
       sources: this.imageSources,
     });
-    const deps: ControlDeps = {
+    const deps: ControlDeps & AdmissionDeps = {
       store: signing,
       clock,
       random,
@@ -114,6 +116,8 @@ export class LeaderServices {
       pathReports: () => this.dispatcher.pathReports(),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
+      managerTags: () => this.imageSources.locations.managerTags(),
+      verifyImage: options.verifyImage,
       whyImageIsLost,
       userAuthority: new UserAuthority({ clock, random }),
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),

@@ -8,11 +8,13 @@ import type { ClusterControl } from "../control/cluster-control.ts";
 import type { ControlDeps } from "../control/create-control.ts";
 import { deployerControl } from "./deployer/control.ts";
 import { findUser } from "./directory.ts";
+import { admitImages } from "./images/control.ts";
+import type { AdmissionDeps } from "./images/admit.ts";
 import { CONTROL_PERMISSIONS } from "./permissions.ts";
 import { restrictReads } from "./view/control.ts";
 
 /** Other callers pass unchanged: the access table and `checkOperator` have admitted them. */
-export function authorizeControl(control: ClusterControl, deps: ControlDeps): ClusterControl {
+export function authorizeControl(control: ClusterControl, deps: ControlDeps & AdmissionDeps): ClusterControl {
   return intercept(ControlService, (call) => {
     const { caller } = call.context;
     if (caller.kind !== "user") return invoke(control, call);
@@ -21,7 +23,7 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps): Cl
     requirePermission(user, permission, rpcName(call.name));
     const context = { ...call.context, user };
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
-    const handlers = permission === "deploy" ? deployerControl(deps, user) : control;
+    const handlers = permission === "deploy" ? admitImages(deployerControl(deps, user), deps, user) : control;
     return invoke(restrictReads(handlers, deps, user), { ...call, context });
   });
 }

@@ -3,13 +3,32 @@
 
 import { hash } from "node:crypto";
 import type { MountOf } from "../plan/types.ts";
+import type { BuildRequest } from "../types.ts";
+
+const SUFFIX_LENGTH = 24;
 
 export function keyOf(...parts: readonly unknown[]): string {
   return hash("sha256", JSON.stringify(parts));
 }
 
-export function mountKey({ access, id, input }: MountOf<"cache">): string {
-  return keyOf("mount", id, access, input !== undefined);
+type Scoped = Pick<BuildRequest, "restriction">;
+
+/**
+ * Every key of a deployer's build ends with this. An imported cache chooses its own keys, so the scope must be
+ * recognizable in a key and not only hashed into it.
+ */
+export function scopeSuffix({ restriction }: Scoped): string {
+  return restriction === undefined ? "" : keyOf("scope", restriction.cacheScope).slice(0, SUFFIX_LENGTH);
+}
+
+/** The key of a cache record. */
+export function recordKey(request: Scoped, ...parts: readonly unknown[]): string {
+  const suffix = scopeSuffix(request);
+  return keyOf(...parts).slice(suffix.length) + suffix;
+}
+
+export function mountKey(request: Scoped, { access, id, input }: MountOf<"cache">): string {
+  return recordKey(request, "mount", id, access, input !== undefined);
 }
 
 /** The result of a step. */

@@ -24,7 +24,7 @@ import { localOrigin } from "../../image/transfer/local-origin.ts";
 import type { Job } from "../job.ts";
 import { buildCredentials, registryOf } from "../solve/bases.ts";
 import type { CacheExport } from "../types.ts";
-import type { StepOutcome } from "./keys.ts";
+import { type StepOutcome, scopeSuffix } from "./keys.ts";
 
 export const CACHE_FIELD = "tsswarm.build.cache.v1";
 const WHAT = "the cache metadata in its config";
@@ -44,6 +44,10 @@ export async function importCaches(
   platforms: readonly Platform[],
 ): Promise<ReadonlyMap<string, CacheCandidate>> {
   const offers = new Map<string, CacheCandidate>();
+  const suffix = scopeSuffix(job.request);
+  // A hit is recorded under both keys, which must not replace the records of another scope.
+  const isInScope = ({ outcome }: CacheCandidate): boolean =>
+    outcome.id.endsWith(suffix) && outcome.quickKey.endsWith(suffix);
   for (const ref of job.request.cacheFrom ?? []) {
     const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
       Array.fromAsync(platforms, (platform) =>
@@ -54,7 +58,7 @@ export async function importCaches(
         }),
       ),
     );
-    for (const offer of found.flat())
+    for (const offer of found.flat().filter(isInScope))
       for (const key of [offer.outcome.id, offer.outcome.quickKey])
         if (offers.get(key)?.blob === undefined) offers.set(key, offer);
   }
@@ -63,7 +67,9 @@ export async function importCaches(
 
 async function offersOf(job: Job, ref: string, platform: Platform): Promise<readonly CacheCandidate[]> {
   const { lease, signal } = job;
-  const here = lease.image(ref);
+  const { restriction } = job.request;
+  const local = restriction === undefined ? ref : restriction.images.usableId(ref);
+  const here = local === undefined ? undefined : lease.image(local);
   if (here !== undefined)
     return readOffers(
       here.configBytes,
@@ -159,6 +165,6 @@ async function push(
     blobs: [...blobs.values(), own],
   };
   const reference = parseImageReference(ref);
-  const [login] = await buildCredentials(job, reference.domain);
+  const [login] = await buildCredentials(job, reference);
   return registries.push({ reference, login }, image, () => undefined, signal);
 }

@@ -33,7 +33,7 @@ export async function download(
   if (url === null) throw invalid(`invalid URL "${shown}"`);
   if (checksum !== "" && !CHECKSUM.test(checksum))
     throw invalid(`invalid --checksum=${request.checksum}: expected sha256: followed by 64 hexadecimal digits`);
-  const transport = new Transport({ clock: fetching.clock, environment: process.env });
+  const transport = new Transport({ clock: fetching.clock, environment: process.env, ruleFor: () => fetching.forbids });
   try {
     const answer = await follow(transport, url, fetching.signal);
     const id = fetching.thread.newId();
@@ -100,6 +100,7 @@ async function follow(transport: Transport, first: URL, signal: AbortSignal): Pr
     const next = URL.parse(location, url.href);
     if (next === null || !/^https?:$/.test(next.protocol))
       throw invalid("redirected to a URL that is not http or https");
+    if (url.protocol === "https:" && next.protocol === "http:") throw invalid("redirected from https to http");
     url = next;
   }
   throw invalid(`stopped after ${REDIRECTS_MAX} redirects`);

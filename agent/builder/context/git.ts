@@ -8,6 +8,7 @@ import { SwarmError, isSwarmError, invalid } from "../../../proto/base/errors.ts
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
 import { gitAuthEnv } from "./git-auth.ts";
 import { type GitOptions, git, gitOutput } from "./git-command.ts";
+import { openGitProxy } from "./git-proxy.ts";
 import type { FetchDeps } from "./transfer.ts";
 
 const CHECKOUT_MS = 30 * 60_000;
@@ -23,13 +24,17 @@ export async function checkOut(
   const { clock, signal: parent, report, thread } = fetching;
   if (!/^[\da-f]*$/i.test(request.checksum))
     throw invalid(`invalid --checksum=${request.checksum}: for a git repository, it must be a commit ID`);
+  const { forbids } = fetching;
+  if (forbids !== undefined && !/^https?:/.test(request.remote))
+    throw invalid(`only admins can fetch ${request.remote} over SSH or the git protocol: use its https URL`);
   const tree = thread.newId();
   const dir = join(thread.dir, `git-${tree}`);
   const text = `fetching ${redactUrlCredentials(request.remote)}`;
   report({ text, isDone: false });
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
-  const env = await gitAuthEnv(request.remote, held, fetching);
+  const proxy = forbids === undefined ? undefined : held.use(await openGitProxy({ clock, forbids }));
+  const env = { ...(await gitAuthEnv(request.remote, held, fetching)), ...proxy?.env };
   const checkedOut = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
     await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
     const commit = await fill(request, { dir, env, signal });
@@ -37,7 +42,7 @@ export async function checkOut(
   }).catch((error: unknown) => {
     throw parent.aborted || !isSwarmError(error)
       ? error
-      : new SwarmError(error.code, `${text} failed: ${error.message}`);
+      : new SwarmError(error.code, `${text} failed: ${proxy?.failure() ?? error.message}`);
   });
   await thread.call("openCheckout", [tree, { dir, subdir: request.subdir }], parent);
   if (!request.keepGitDir) await thread.call("exclude", [tree, ["**/.git"]], parent);

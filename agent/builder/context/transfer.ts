@@ -4,6 +4,7 @@ import { collectChunks } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import type { AddressRule } from "../../image/registry/address-rule.ts";
 import type { CopyThread } from "../copy/thread.ts";
 import type { BuildRequest, DirectoryTransfer, ReportStatus } from "../types.ts";
 import type { FileChunk } from "./received.ts";
@@ -15,6 +16,8 @@ export const TRANSFERRING = "transferring context:";
 
 /** The dependencies for fetching a build's sources. */
 export interface FetchDeps extends Pick<BuildRequest, "secret" | "ssh"> {
+  /** The addresses that downloads and git may not connect to. */
+  readonly forbids?: AddressRule | undefined;
   readonly thread: CopyThread;
   readonly clock: Clock;
   readonly logger: Logger;

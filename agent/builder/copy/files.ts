@@ -13,7 +13,7 @@ import type { BuildFiles, Copy, LayerTar, LayerBase, Tree } from "../types.ts";
 import { CopyThread, type CopyWorkers } from "./thread.ts";
 import type { Source, TreeRef } from "./workspace.ts";
 
-export interface FilesOptions extends Pick<FetchDeps, "clock" | "logger" | "secret" | "ssh"> {
+export interface FilesOptions extends Pick<FetchDeps, "clock" | "forbids" | "logger" | "secret" | "ssh"> {
   /** Private to the build, and created on demand. */
   readonly dir: string;
   readonly workers: CopyWorkers;

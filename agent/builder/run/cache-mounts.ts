@@ -16,7 +16,7 @@ export async function openCacheMount(
   seed: SelectedPath | undefined,
 ): Promise<string> {
   const { cache, clock, records, signal, used } = job;
-  const id = mountKey(mount);
+  const id = mountKey(job.request, mount);
   const description = `cached mount ${mount.target} with id "${mount.id}"`;
   const record =
     records.get(id) ??
@@ -38,11 +38,13 @@ export async function openCacheMount(
 
 /** Locks the mounts that are not shared. All steps lock in the same order, which prevents deadlocks. */
 export function withCacheLocks(
-  { cache, signal }: Job,
+  { cache, request, signal }: Job,
   mounts: readonly RunMount[],
   action: () => Promise<void>,
 ): Promise<void> {
-  const keys = new Set(mounts.flatMap((mount) => (mount.kind === "cache" && !mount.isShared ? mountKey(mount) : [])));
+  const keys = new Set(
+    mounts.flatMap((mount) => (mount.kind === "cache" && !mount.isShared ? mountKey(request, mount) : [])),
+  );
   return [...keys].sort().reduce((inner, key) => () => cache.inTurn(key, inner, signal), action)();
 }
 

@@ -12,6 +12,7 @@ import {
   parseImageReference,
 } from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
+import { imageDenied } from "../../../proto/model/users/images.ts";
 import type { Descriptor, Origin } from "../../image/content.ts";
 import { isSha256 } from "../../image/image-config.ts";
 import { type Platform, type TargetPlatform, platformText, runsOn } from "../../image/platform.ts";
@@ -34,11 +35,13 @@ interface Lookup {
 }
 
 export async function baseImage(job: Job, ref: string, platform: TargetPlatform): Promise<BaseImage> {
-  const reference = isSha256(ref) ? undefined : parseImageReference(ref);
+  const reference = referenceOf(ref);
   const name = reference === undefined ? ref : fullReference(reference);
   const prefix = isHost(job, platform) ? "" : `${platformText(platform)} `;
   return job.progress.internal(`[${prefix}internal] load metadata for ${name}`, async (shown) => {
-    const found = await find(job, { ref, reference, platform, shown }).catch((cause: unknown) => {
+    const permitted = await permittedRef(job, ref, platform);
+    const lookup = { ref: permitted, reference: referenceOf(permitted), platform, shown };
+    const found = await find(job, lookup).catch((cause: unknown) => {
       if (job.signal.aborted || !isSwarmError(cause)) throw cause;
       throw new SwarmError(cause.code, `failed to resolve source metadata for ${name}: ${cause.message}`, { cause });
     });
@@ -47,6 +50,28 @@ export async function baseImage(job: Job, ref: string, platform: TargetPlatform)
     if (!runsOn(image.platform, platform)) shown.warn(mismatch(image, platform));
     return image;
   });
+}
+
+function referenceOf(ref: string): ImageReference | undefined {
+  return isSha256(ref) ? undefined : parseImageReference(ref);
+}
+
+/**
+ * For a deployer, returns the ID of a local image that they may use, or else a digest that the registry serves to them.
+ * Neither can select another image on this node, or move a tag. Throws PermissionDenied.
+ */
+async function permittedRef(job: Job, ref: string, platform: TargetPlatform): Promise<string> {
+  const { request, signal, slots } = job;
+  if (request.restriction === undefined) return ref;
+  const { images } = request.restriction;
+  const reference = referenceOf(ref);
+  const id = request.pull === true && reference !== undefined ? undefined : images.usableId(ref);
+  if (id !== undefined) return id;
+  if (reference === undefined) throw imageDenied(images.rights.user, ref);
+  const own = await request.login?.(reference.domain, signal);
+  const query = { image: ref, logins: own === undefined ? [] : [own], targets: [platform] };
+  const { digest } = await slots.run(() => images.verify(query, signal), signal);
+  return familiarReference({ ...reference, tag: undefined, digest });
 }
 
 function isHost({ hostPlatform }: Job, platform: Platform): boolean {
@@ -143,12 +168,14 @@ export async function registryOf(job: Job, reference: ImageReference): Promise<R
   return new RegistryAccess({
     registries: job.registries,
     reference,
-    logins: await buildCredentials(job, reference.domain),
+    logins: await buildCredentials(job, reference),
   });
 }
 
 /** The client's credentials come first. */
-export async function buildCredentials(job: Job, registry: string): Promise<readonly RegistryLogin[]> {
-  const own = await job.request.login?.(registry, job.signal);
-  return [...(own === undefined ? [] : [own]), ...(await job.loginsFor(registry, job.signal))];
+export async function buildCredentials(job: Job, reference: ImageReference): Promise<readonly RegistryLogin[]> {
+  const { request, signal } = job;
+  const own = await request.login?.(reference.domain, signal);
+  const stored = request.restriction?.images.logins(reference, signal) ?? job.loginsFor(reference.domain, signal);
+  return [...(own === undefined ? [] : [own]), ...(await stored)];
 }

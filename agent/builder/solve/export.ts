@@ -54,9 +54,10 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
   await completeLayers(job, images, shown);
   shown.report({ text: "exporting layers", isDone: true });
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");
+  const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags) };
   const { id, isNew } = await (images.length > 1
-    ? lease.listIndex({ images, own }, tags, signal)
-    : lease.list(own, tags, signal));
+    ? lease.listIndex({ images, own }, naming, signal)
+    : lease.list(own, naming, signal));
   if (isNew) engine.events.publish({ type: "image", action: "create", id, attributes: { name: id } });
   shown.report({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
   shown.report({ text: `writing image ${id}`, isDone: true });
@@ -68,8 +69,10 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
 }
 
 async function completeLayers(job: Job, images: readonly BuiltImage[], shown: StepReporter): Promise<void> {
-  const registryOf = (name: string): Origin =>
-    registryOrigin({ ...job, reference: parseImageReference(name), loginsFor: (host) => buildCredentials(job, host) });
+  const registryOf = (name: string): Origin => {
+    const reference = parseImageReference(name);
+    return registryOrigin({ ...job, reference, loginsFor: () => buildCredentials(job, reference) });
+  };
   if (
     await job.lease.complete(
       images.flatMap(({ layers }) => layers),

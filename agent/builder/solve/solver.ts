@@ -4,7 +4,7 @@
 
 import { type Platform, platformText } from "../../image/platform.ts";
 import type { Layers } from "../../image/store/build-store.ts";
-import { keyOf, stateAfter } from "../cache/keys.ts";
+import { keyOf, recordKey, stateAfter } from "../cache/keys.ts";
 import type { SourceText } from "../dockerfile/types.ts";
 import type { Job } from "../job.ts";
 import { stagePlatform } from "../plan/platforms.ts";
@@ -164,7 +164,8 @@ export class Solver {
 
   #key(before: Position, { action, inputs }: ActionStep, keys: readonly (string | undefined)[]): string {
     const { request } = this.#job;
-    return keyOf(
+    return recordKey(
+      request,
       isLinked(action) ? "" : before.id,
       action,
       action.kind === "run" ? runCacheInputs(action, request) : [],

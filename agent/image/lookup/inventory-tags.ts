@@ -3,12 +3,13 @@
 import type { InventoryTag } from "../../../proto/gen/blobs.ts";
 import { digestOf } from "../store/image-metadata.ts";
 import type { StoredImage } from "../store/image-index.ts";
+import { ownedTagsOf } from "../store/naming.ts";
 
 /** The leader rejects longer values. */
 const PLATFORM_LENGTH_MAX = 64;
 
 export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {
-  const { document, pulledTags, roots, tags } = image;
+  const { document, roots } = image;
   const digest = digestOf(image);
   if (digest === "") return [];
   const isIndex = (roots[0]?.manifests.length ?? 0) > 1;
@@ -18,5 +19,5 @@ export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {
     os: isIndex ? "" : document.os.slice(0, PLATFORM_LENGTH_MAX),
     architecture: isIndex ? "" : document.architecture.slice(0, PLATFORM_LENGTH_MAX),
   };
-  return tags.map((tag) => ({ ...common, tag, isLocal: !pulledTags.includes(tag) }));
+  return ownedTagsOf(image).map((owned) => ({ ...common, ...owned }));
 }

@@ -39,6 +39,7 @@ const CONTEXTS_MAX = 100;
 
 export class Certificates {
   readonly #dir: string;
+  readonly #isAnonymous: boolean;
   #system: Promise<string> | undefined;
   /**
    * Cached, because creating a context takes tens of milliseconds. Invariant: at most CONTEXTS_MAX, the oldest is
@@ -46,7 +47,9 @@ export class Certificates {
    */
   readonly #made = new Map<string, TlsSettings>();
 
-  constructor(dir: string) {
+  /** With `isAnonymous`, no client certificate is presented. */
+  constructor(dir: string, { isAnonymous = false }: { readonly isAnonymous?: boolean } = {}) {
+    this.#isAnonymous = isAnonymous;
     this.#dir = dir;
   }
 
@@ -115,7 +118,7 @@ export class Certificates {
       if (!names.includes(cert)) throw half(name, cert);
     }
     const authorities = await Promise.all(names.filter((name) => name.endsWith(".crt")).map(read));
-    return { authorities, pairs };
+    return { authorities, pairs: this.#isAnonymous ? [] : pairs };
   }
 }
 

@@ -9,6 +9,7 @@ import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { ImageReference } from "../../../proto/model/image/reference.ts";
 import type { BlobProgress, Descriptor, Origin, OutgoingImage, Registries } from "../content.ts";
+import type { AddressRule } from "./address-rule.ts";
 import { Certificates } from "./certificates.ts";
 import { type Endpoint, Endpoints, HUB } from "./endpoints.ts";
 import { RegistryError } from "./registry-error.ts";
@@ -32,6 +33,11 @@ export interface RegistryClientOptions {
   readonly logger: Logger;
   /** Returns this host's credentials for a mirror. Without it, mirrors are accessed anonymously. */
   readonly mirrorLogins?: (mirror: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
+  /**
+   * Makes a client for deployers. It presents none of the host's credentials or client certificates, and dials the
+   * addresses that this rule forbids only for a configured mirror.
+   */
+  readonly forbids?: AddressRule;
   /** Defaults to Docker's, /etc/docker/certs.d. */
   readonly certificatesDir?: string;
   /** Docker Hub's registry. Defaults to https://registry-1.docker.io/. */
@@ -56,9 +62,14 @@ export class RegistryClient implements Registries {
   constructor(options: RegistryClientOptions) {
     const { certificatesDir = "/etc/docker/certs.d", hub = "https://registry-1.docker.io/" } = options;
     this.options = options;
-    this.#certificates = new Certificates(certificatesDir);
+    const { forbids, settings } = options;
+    this.#certificates = new Certificates(certificatesDir, { isAnonymous: forbids !== undefined });
     this.#endpoints = new Endpoints({ ...options, certificates: this.#certificates, hub });
-    this.#transport = new Transport(options);
+    this.#transport = new Transport({
+      ...options,
+      ruleFor: ({ origin }) =>
+        settings.mirrors.some((mirror) => new URL(mirror).origin === origin) ? undefined : forbids,
+    });
     const isListed = (server: URL): Promise<boolean> => this.#endpoints.isListed(server);
     this.#tokens = new Tokens({ transport: this.#transport, clock: options.clock, isListed });
   }
@@ -161,6 +172,7 @@ export class RegistryClient implements Registries {
       return endpoints.map((endpoint) => this.#line(endpoint, endpoint.isMirror ? undefined : login));
     };
     const authenticated = async (mirror: Endpoint, signal: AbortSignal): Promise<readonly EndpointClient[]> => {
+      if (this.options.forbids !== undefined) return [];
       if (!(await abortable(this.#endpoints.acceptsCredentials(mirror), signal))) return [];
       const logins = (await this.options.mirrorLogins?.(mirror.name, signal)) ?? [];
       return logins.map((own) => this.#line(mirror, own));

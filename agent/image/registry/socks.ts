@@ -61,7 +61,7 @@ async function handshake(
   };
   const exchange = (request: readonly number[], replyBytes: number): Promise<Buffer> => {
     socket.write(Buffer.from(request));
-    return read(socket, replyBytes);
+    return readBytes(socket, replyBytes);
   };
   const methods: readonly number[] = proxy.username === "" ? [METHOD.none] : [METHOD.none, METHOD.password];
   const [version, method = -1] = await exchange([VERSION, methods.length, ...methods], 2);
@@ -76,12 +76,12 @@ async function handshake(
   const [, reply = -1, , type] = await exchange([VERSION, CONNECT, 0, ...address, port >> 8, port & 0xff], 4);
   if (reply !== 0) throw failure(`cannot connect to ${host}:${port}: ${REPLIES[reply] ?? `error ${reply}`}`);
   // The reply ends with the address and port that the proxy connected from.
-  const [addressBytes = 0] = type === ADDRESS.name ? await read(socket, 1) : [type === ADDRESS.ipv6 ? 16 : 4];
-  await read(socket, addressBytes + 2);
+  const [addressBytes = 0] = type === ADDRESS.name ? await readBytes(socket, 1) : [type === ADDRESS.ipv6 ? 16 : 4];
+  await readBytes(socket, addressBytes + 2);
 }
 
 /** Leaves later bytes in the socket. Does not settle if the connection ends first. */
-async function read(socket: Socket, bytes: number): Promise<Buffer> {
+export async function readBytes(socket: Socket, bytes: number): Promise<Buffer> {
   for (;;) {
     const data = socket.read(bytes) as Buffer | null;
     if (data?.length === bytes) return data;

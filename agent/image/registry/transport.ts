@@ -3,13 +3,15 @@
 
 import { type Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
+import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
 import { connectionError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
-import { type Environment, proxyFor } from "./proxy.ts";
+import { type AddressRule, checkHost, guardedLookup } from "./address-rule.ts";
+import { type Environment, bareHost, proxyFor } from "./proxy.ts";
 import { httpAgent } from "./http-agent.ts";
 import { IdleTimeout } from "./idle-timeout.ts";
 
@@ -26,6 +28,13 @@ export interface HttpRequest {
   readonly body?: HttpRequestBody;
   /** Used for https. */
   readonly tls: TlsSettings;
+}
+
+export interface TransportOptions {
+  readonly clock: Clock;
+  readonly environment: Environment;
+  /** Returns the rule for the addresses of a URL's server, if there is one. */
+  readonly ruleFor?: (url: URL) => AddressRule | undefined;
 }
 
 /** Covers DNS, the TCP connection and the TLS handshake. */
@@ -51,10 +60,12 @@ class Stale extends RegistryError {}
 export class Transport {
   readonly #clock: Clock;
   readonly #environment: Environment;
+  readonly #ruleFor: TransportOptions["ruleFor"];
   /** Invariant: at most AGENTS_MAX, the oldest is evicted first. */
   readonly #agents = new Map<string, Agent>();
 
-  constructor(options: { readonly clock: Clock; readonly environment: Environment }) {
+  constructor(options: TransportOptions) {
+    this.#ruleFor = options.ruleFor;
     this.#clock = options.clock;
     this.#environment = options.environment;
   }
@@ -64,6 +75,15 @@ export class Transport {
    * response, or the signal's reason if it aborts.
    */
   async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const { method, url } = call;
+    const forbids = this.#ruleFor?.(url);
+    if (forbids !== undefined) {
+      const isProxied = proxyFor(url, this.#environment) !== undefined;
+      const checked = checkHost(bareHost(url.hostname), { forbids, isProxied }).catch((error: unknown) => {
+        throw connectionError(error, method, url);
+      });
+      await abortable(checked, signal);
+    }
     try {
       return await this.#send(call, signal);
     } catch (error) {
@@ -143,7 +163,8 @@ export class Transport {
   #agent({ url, tls }: HttpRequest): Agent {
     const isTls = url.protocol === "https:";
     const proxy = proxyFor(url, this.#environment);
-    const key = JSON.stringify([isTls ? tls.id : "", proxy]);
+    const forbids = proxy === undefined ? this.#ruleFor?.(url) : undefined;
+    const key = JSON.stringify([isTls ? tls.id : "", proxy, forbids === undefined]);
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
     const route = { url, proxy, clock: this.#clock };
@@ -152,6 +173,7 @@ export class Transport {
       maxFreeSockets: IDLE_CONNECTIONS_MAX,
       timeout: IDLE_MS,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
+      ...(forbids === undefined ? {} : { lookup: guardedLookup(forbids) }),
       ...(isTls ? { secureContext: tls.context, rejectUnauthorized: tls.isVerified } : {}),
     });
     const [oldest] = this.#agents;

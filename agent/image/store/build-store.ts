@@ -3,6 +3,7 @@
 
 import { decompress, gzip } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { chooseImage } from "../choose-image.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "../content.ts";
@@ -44,6 +45,9 @@ export interface ListedImage {
   readonly id: string;
   readonly isNew: boolean;
 }
+
+/** The tags of a built image, in familiar form. */
+export type Naming = Pick<IngestRequest, "tags" | "tagStacks">;
 
 interface BuildStoreDeps {
   readonly makeRoom: MakeRoom;
@@ -212,14 +216,17 @@ export class LayerLease implements AsyncDisposable {
     return true;
   }
 
-  /** Adds an image to the store. `tags` are in familiar form. */
-  async list({ config, layers }: BuiltImage, tags: readonly string[], signal: AbortSignal): Promise<ListedImage> {
+  /** Adds an image to the store. */
+  async list({ config, layers }: BuiltImage, naming: Naming, signal: AbortSignal): Promise<ListedImage> {
     const id = sha256(config);
     const known = this.#storage.images.get(id);
-    if (known !== undefined && tags.every((tag) => known.tags.includes(tag) && !known.pulledTags.includes(tag)))
-      return { id, isNew: false };
+    const isNamed = (tag: string): boolean =>
+      known?.tags.includes(tag) === true &&
+      !known.pulledTags.includes(tag) &&
+      (naming.tagStacks === undefined || equalValues(naming.tagStacks[tag], known.tagStacks?.[tag]));
+    if (known !== undefined && naming.tags.every(isNamed)) return { id, isNew: false };
     const chosen = manifestFor({ config, layers: layers.map(({ blob }) => blob) });
-    return this.#arrive({ chosen, tags, beside: [], origins: [localOrigin(() => [config])] }, signal);
+    return this.#arrive({ chosen, ...naming, beside: [], origins: [localOrigin(() => [config])] }, signal);
   }
 
   /**
@@ -228,7 +235,7 @@ export class LayerLease implements AsyncDisposable {
    */
   async listIndex(
     { images, own }: { readonly images: readonly BuiltImage[]; readonly own: BuiltImage },
-    tags: readonly string[],
+    naming: Naming,
     signal: AbortSignal,
   ): Promise<ListedImage> {
     const blobs = new Map<string, Descriptor>();
@@ -238,7 +245,10 @@ export class LayerLease implements AsyncDisposable {
       ...image,
       layers: image.layers.map(({ diffId }) => defined(blobs.get(diffId), "a compressed layer")),
     }));
-    return this.#arrive({ ...underIndex(packed, defined(packed[images.indexOf(own)], "own image")), tags }, signal);
+    return this.#arrive(
+      { ...underIndex(packed, defined(packed[images.indexOf(own)], "own image")), ...naming },
+      signal,
+    );
   }
 
   /** Returns the layer in a form that registries accept. */
@@ -261,7 +271,7 @@ export class LayerLease implements AsyncDisposable {
   }
 
   async #arrive(
-    image: Pick<IngestRequest, "beside" | "chosen" | "origins" | "tags">,
+    image: Pick<IngestRequest, "beside" | "chosen" | "origins"> & Naming,
     signal: AbortSignal,
   ): Promise<ListedImage> {
     const isNew = !this.#storage.images.has(image.chosen.config.digest);

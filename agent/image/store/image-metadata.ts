@@ -25,11 +25,16 @@ export interface ImageRoot {
   readonly isInRegistry: boolean;
 }
 
+/** By tag, the stacks whose deployers may use it (proto/model/users/images.ts). */
+export type TagStacks = Readonly<Record<string, readonly string[]>>;
+
 export interface ImageMetadata {
   /** The first root provides the image's digest. */
   readonly roots: readonly ImageRoot[];
   /** Tags that were resolved by a registry. All other tags were assigned locally. */
   readonly pulledTags: readonly string[];
+  /** May list tags that the image no longer has. */
+  readonly tagStacks?: TagStacks | undefined;
   readonly cameAtMs: number;
   /** When a container last used the image. */
   readonly lastUsedAtMs: number;
@@ -78,8 +83,8 @@ export class MetadataFile {
 
   /** Serializes the metadata as a file to be written. */
   file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
-    const entries = [...images].map(({ id, roots, pulledTags, cameAtMs, lastUsedAtMs }) => {
-      return [id, { roots, pulledTags, cameAtMs, lastUsedAtMs }] as const;
+    const entries = [...images].map(({ id, roots, pulledTags, tagStacks, cameAtMs, lastUsedAtMs }) => {
+      return [id, { roots, pulledTags, tagStacks, cameAtMs, lastUsedAtMs }] as const;
     });
     const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
     return { path: this.path, temporary: `${this.path}.new`, bytes };

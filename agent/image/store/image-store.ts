@@ -18,6 +18,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
 import { Image, type ImageProgress } from "../../../proto/gen/local.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import type { OwnedTag } from "../../../proto/model/users/images.ts";
 import { BuildStore } from "./build-store.ts";
 import { isCrossBuilt } from "../cross-built.ts";
 import { historyOf } from "../history.ts";
@@ -26,12 +27,21 @@ import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleane
 import type { ManifestBytes, Origin, OutgoingImage } from "../content.ts";
 import { type Derivation, deriveImage } from "../derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "../image-config.ts";
-import { digestOf, inventoryOf } from "./image-metadata.ts";
+import { type TagStacks, digestOf, inventoryOf } from "./image-metadata.ts";
 import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
 import { ImageStorage, type ImageStorageOptions } from "./image-storage.ts";
 import { ImageIngester, type ImportOptions } from "./ingest.ts";
-import { findImage, imagesByDigest, requireImage, planRemoval, parseNewTag, withPushed, withTags } from "./naming.ts";
+import {
+  findImage,
+  imagesByDigest,
+  ownedTagsOf,
+  requireImage,
+  planRemoval,
+  parseNewTag,
+  withPushed,
+  withTags,
+} from "./naming.ts";
 import { mediaTypeOf } from "../manifest.ts";
 import { configPlatform, matchingPlatforms, type Platform, platformText, type TargetPlatform } from "../platform.ts";
 import { prepareOutgoing } from "../transfer/outgoing.ts";
@@ -202,6 +212,14 @@ export class ImageStore implements ImageStoreApi {
     return Promise.try(() => this.#describe(requireImage(this.#storage.images, ref).image));
   }
 
+  /** The image's ID and the tags that `ref` stands for: itself if it is a tag, otherwise all of the image's. */
+  ownership(ref: string): { readonly id: string; readonly tags: readonly OwnedTag[] } | undefined {
+    const found = findImage(this.#storage.images, ref);
+    if (found === undefined) return undefined;
+    const tags = ownedTagsOf(found.image).filter(({ tag }) => found.kind !== "tag" || tag === found.tag);
+    return { id: found.image.id, tags };
+  }
+
   find(ref: string): Promise<FoundImage | undefined> {
     return Promise.try(() => {
       const found = findImage(this.#storage.images, ref);
@@ -329,9 +347,9 @@ export class ImageStore implements ImageStoreApi {
   }
 
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
-  async tag(ref: string, target: string): Promise<void> {
+  async tag(ref: string, target: string, tagStacks?: TagStacks): Promise<void> {
     const tag = parseNewTag(target);
-    await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag]));
+    await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], { tagStacks }));
   }
 
   /**

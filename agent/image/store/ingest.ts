@@ -7,13 +7,14 @@ import { removeTree } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
 import { ImageProgress } from "../../../proto/gen/local.ts";
+import { EVERY_STACK } from "../../../proto/model/users/images.ts";
 import { Archive, spool } from "../archive/archive.ts";
 import { ArchiveContent, type ArchiveImage } from "../archive/image.ts";
 import { archiveImages, synthesizeManifest } from "../archive/images.ts";
 import type { ChosenImage } from "../choose-image.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import type { ImageStorage } from "./image-storage.ts";
-import type { ImageRoot } from "./image-metadata.ts";
+import type { ImageRoot, TagStacks } from "./image-metadata.ts";
 import { type ImageRunConfig, sha256 } from "../image-config.ts";
 import { storedImage } from "./image-index.ts";
 import { localOrigin, withUseTracking } from "../transfer/local-origin.ts";
@@ -42,6 +43,7 @@ export interface IngestRequest {
   /** Tags in familiar form. `from` says whether a registry or a local user assigned them. */
   readonly tags: readonly string[];
   readonly from: "registry" | "here";
+  readonly tagStacks?: TagStacks | undefined;
   /** The repositories in which the image has this digest, such as "docker.io/library/nginx". */
   readonly repositories: readonly string[];
   /** See PullRequest. */
@@ -129,7 +131,7 @@ export class ImageIngester {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
             .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
-          return withTags(images, image, tags, arrival.from);
+          return withTags(images, image, tags, arrival);
         });
         return { id: image.id, renamed };
       });
@@ -184,7 +186,7 @@ export class ImageIngester {
 
   #keep(image: ArchiveImage, content: ArchiveContent, signal: AbortSignal): Promise<IngestResult> {
     const arrival = { ...image, origins: [content], from: "here", repositories: [], feed: new ProgressFeed() } as const;
-    return this.arrive(arrival, signal);
+    return this.arrive({ ...arrival, tagStacks: sharedWithAll(image.tags) }, signal);
   }
 
   async *#import(
@@ -229,10 +231,15 @@ export class ImageIngester {
       const origin = localOrigin((wanted) => (wanted === digest ? createReadStream(file) : [configBytes]));
       const feed = new ProgressFeed();
       const arrival = { chosen, beside: [], origins: [origin], tags, from: "here", repositories: [], feed } as const;
-      return (await this.arrive(arrival, signal)).id;
+      return (await this.arrive({ ...arrival, tagStacks: sharedWithAll(tags) }, signal)).id;
     });
     yield line(id, id);
   }
+}
+
+/** Only admins can load or import, and every deployer may use the result. */
+function sharedWithAll(tags: readonly string[]): TagStacks {
+  return Object.fromEntries(tags.map((tag) => [tag, [EVERY_STACK]]));
 }
 
 function line(status: string, imageId: string): ImageProgress {

@@ -4,7 +4,8 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
-import type { ImageRoot } from "./image-metadata.ts";
+import type { OwnedTag } from "../../../proto/model/users/images.ts";
+import type { ImageRoot, TagStacks } from "./image-metadata.ts";
 import type { Images, StoredImage } from "./image-index.ts";
 
 export type ImageMatch =
@@ -80,13 +81,16 @@ export function parseNewTag(text: string): string {
 
 /**
  * Returns `images` with `image` added under `tags`. Any other image loses those tags and may become untagged. `from`
- * says whether a registry or a local user assigned them.
+ * says whether a registry or a local user assigned them. A tag keeps its stacks only while it stays on the same image.
  */
 export function withTags(
   images: Images,
   image: StoredImage,
   tags: readonly string[],
-  from: "registry" | "here" = "here",
+  {
+    from = "here",
+    tagStacks,
+  }: { readonly from?: "registry" | "here"; readonly tagStacks?: TagStacks | undefined } = {},
 ): Images {
   const next = new Map<string, StoredImage>();
   const others = (list: readonly string[]): readonly string[] => list.filter((tag) => !tags.includes(tag));
@@ -95,14 +99,20 @@ export function withTags(
     next.set(id, loses ? { ...other, tags: others(other.tags), pulledTags: others(other.pulledTags) } : other);
   }
   const own = next.get(image.id);
+  const kept = Object.entries(own?.tagStacks ?? {}).filter(([tag]) => images.get(image.id)?.tags.includes(tag));
   return next.set(image.id, {
     ...image,
     roots: mergedRoots([...image.roots, ...(own?.roots ?? [])]),
     tags: [...new Set([...(own?.tags ?? []), ...tags])].sort(),
     pulledTags: [...others(own?.pulledTags ?? []), ...(from === "registry" ? tags : [])],
+    tagStacks: { ...Object.fromEntries(kept), ...tagStacks },
     cameAtMs: Math.max(image.cameAtMs, own?.cameAtMs ?? 0),
     lastUsedAtMs: Math.max(image.lastUsedAtMs, own?.lastUsedAtMs ?? 0),
   });
+}
+
+export function ownedTagsOf({ pulledTags, tags, tagStacks }: StoredImage): readonly OwnedTag[] {
+  return tags.map((tag) => ({ tag, stacks: tagStacks?.[tag] ?? [], isLocal: !pulledTags.includes(tag) }));
 }
 
 /**

@@ -1,17 +1,19 @@
 // Authorizes calls on the daemon that took them, and audits execs and denials. gRPC and the Docker API reach handlers
 // only through the gate. Callers on the local sockets have full access. Users are looked up for every call.
 
+import type { RestrictedImages } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
 import { type Permission, limitedUser, requirePermission } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../proto/rpc/methods.ts";
 import type { AuditLog } from "./audit/log.ts";
 import { auditedExec } from "./audit/task-exec.ts";
 import type { GateDeps } from "./deps.ts";
-import { restrictLocalImages } from "./images/local.ts";
+import { restrictLocalImages, restrictedImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
 import { restrictLocalReads } from "./view/local.ts";
 
@@ -36,6 +38,11 @@ export class Gate {
       const restrict = permission === "deploy" ? restrictLocalImages : restrictLocalReads;
       return invoke(restrict(deps, user), { ...call, context });
     });
+  }
+
+  /** The node's images as a deployer may use them. */
+  imagesOf(user: NormalizedUser): RestrictedImages {
+    return restrictedImages(this.#deps, user);
   }
 
   /** Returns the context with its user. Throws Unauthenticated or PermissionDenied. `call` names the RPC or route. */

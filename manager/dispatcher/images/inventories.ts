@@ -19,6 +19,7 @@ interface NodeImages {
 }
 
 const TAG_LENGTH_MAX = 512;
+const STACKS_LENGTH_MAX = 65_536;
 const PLATFORM_LENGTH_MAX = 64;
 const PUBLISHED_IN_MAX = 10;
 const REPOSITORY_LENGTH_MAX = 255;
@@ -70,6 +71,10 @@ export class ImageInventories {
     return this.#ofNode.get(nodeId)?.tags.get(tag);
   }
 
+  tags(nodeId: string): readonly InventoryTag[] {
+    return [...(this.#ofNode.get(nodeId)?.tags.values() ?? [])];
+  }
+
   /** Returns undefined if no node has reported the image to this leader. */
   provenance(digest: string): Provenance | undefined {
     return this.#provenance.get(digest);
@@ -80,8 +85,10 @@ export class ImageInventories {
 export function checkInventory({ images, tags }: ImageInventory): void {
   if (images.length > IMAGES_PER_NODE_MAX)
     throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_PER_NODE_MAX} images`);
-  const isLong = ({ architecture, os, tag }: InventoryTag): boolean =>
-    tag.length > TAG_LENGTH_MAX || Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
+  const isLong = ({ architecture, os, stacks, tag }: InventoryTag): boolean =>
+    tag.length > TAG_LENGTH_MAX ||
+    stacks.join().length > STACKS_LENGTH_MAX ||
+    Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
   if (tags.length > IMAGES_PER_NODE_MAX || tags.some(isLong))
     throw new SwarmError(
       "InvalidArgument",

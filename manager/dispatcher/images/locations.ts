@@ -1,7 +1,7 @@
 // Uses the nodes' reports to find which nodes have an image that may not be in any registry, or why it is unavailable.
 
 import { shortList } from "../../../proto/base/short-list.ts";
-import type { TagOnNode } from "../../../proto/gen/blobs.ts";
+import type { InventoryTag, TagOnNode } from "../../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../../proto/model/image/needs.ts";
@@ -52,6 +52,13 @@ export class ImageLocations {
       .filter(({ id, role }) => role === NodeRole.MANAGER && id !== asker.id)
       .map(({ description: { hostname }, id }) => ({ hostname, tag: inventories.tag(id, tag) }))
       .filter((found) => found.tag !== undefined);
+  }
+
+  managerTags(): readonly { readonly hostname: string; readonly tag: InventoryTag }[] {
+    const { inventories, store } = this.#options;
+    return [...store.view().nodes.all()]
+      .filter(({ role }) => role === NodeRole.MANAGER)
+      .flatMap(({ description: { hostname }, id }) => inventories.tags(id).map((tag) => ({ hostname, tag })));
   }
 
   /** Returns the ready nodes that have the complete image, or that are fetching it. */

@@ -3,7 +3,7 @@
 
 import { type SwarmError, errorText, unlessInvalid } from "../../base/errors.ts";
 import type { PinnedImage } from "../../gen/local.ts";
-import type { RegistryLogin } from "../../gen/specs.ts";
+import type { Platform, RegistryLogin } from "../../gen/specs.ts";
 import { type ImageReference, familiarRepository, parseImageReference } from "../image/reference.ts";
 import { type Grant, isGranted } from "./grants.ts";
 import { denied, ownsStack } from "./permissions.ts";
@@ -35,11 +35,31 @@ export interface RegistryRights {
 export interface ImageRights {
   readonly user: NormalizedUser;
   registry(reference: ImageReference): RegistryRights;
+  /** Whether a grant names the registry or one of its repositories. */
+  mayReach(registry: string): boolean;
   /** The images that the user's services pin under a tag, most recently updated first. */
   pinnedAs(tag: string): readonly PinnedImage[];
   /** Returns the stacks that a tag belongs to once the user has written it. Throws PermissionDenied. */
   claim(tag: string, current: OwnedTag | undefined): readonly string[];
 }
+
+export interface ServedImageQuery {
+  /** A name with a tag, a digest or both. */
+  readonly image: string;
+  /** The credentials that the user sent for its registry. */
+  readonly logins: readonly RegistryLogin[];
+  /** The platforms on which it will be used. */
+  readonly targets: readonly (Platform & { readonly variant: string })[];
+}
+
+/** An image that a registry has served to the user. */
+export interface ServedImage {
+  readonly digest: string;
+  readonly platforms: readonly Platform[];
+}
+
+/** Throws PermissionDenied unless the image's registry serves it to the user. */
+export type VerifyImage = (rights: ImageRights, query: ServedImageQuery, signal: AbortSignal) => Promise<ServedImage>;
 
 /** Grants name a repository in its short form, without a tag. An image ID stands for itself. */
 export function imageGrant(image: string, kind: "image" | "build" = "image"): Grant {

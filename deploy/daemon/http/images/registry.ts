@@ -16,6 +16,7 @@ import type { ApiRequest } from "../server/request.ts";
 import { withStatuses } from "../server/statuses.ts";
 import type { Backend, Routes } from "../route.ts";
 import { findImage, requestCredentials, platformOf, readAuthConfig, repositoryOf, withTag } from "./request.ts";
+import { lookupOf } from "./restricted.ts";
 
 /** 503 would suggest that this daemon is unavailable. */
 const REGISTRY_FAILED = { Unavailable: 500, DeadlineExceeded: 500, FailedPrecondition: 500 };
@@ -98,9 +99,13 @@ async function search(request: ApiRequest, { local }: Backend): Promise<ApiRespo
  * Resolves a name to a descriptor. Local images have a digest too, which other nodes use to fetch them. A failed lookup
  * is an error, as in Docker.
  */
-async function describe(request: ApiRequest, { components }: Backend): Promise<ApiResponse> {
+async function describe(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
+  const { components } = backend;
   const login = requestCredentials(parseImageReference(request.ref).domain, request);
-  const found = await components.lookup.resolve({ reference: request.ref, login }, request.signal);
+  const found = await lookupOf(request.ref, { backend, request }).resolve(
+    { reference: request.ref, login },
+    request.signal,
+  );
   const { digest, failure, local, platforms, warning } = found;
   const held = await components.images.manifest(digest).then(
     ({ bytes, mediaType }) => ({ mediaType, sizeBytes: bytes.length }),

@@ -19,6 +19,7 @@ import { VOLUMES_LOOKUP_MS, lookUpImageVolumes } from "../../../../proto/rpc/ima
 import type { ApiRequest } from "../server/request.ts";
 import { requestCredentials } from "../images/request.ts";
 import type { Backend } from "../route.ts";
+import { lookupOf } from "../images/restricted.ts";
 
 interface Call {
   readonly request: ApiRequest;
@@ -57,7 +58,7 @@ function withLocalMounts(
     before,
     lookUp: async (query) => {
       if (query.current !== undefined) return undefined;
-      const found = await backend.components.lookup.resolve(
+      const found = await lookupOf(query.reference, { backend, request }).resolve(
         { ...query, login: undefined, isOffline: true },
         request.signal,
       );
@@ -72,8 +73,8 @@ async function lookUp(
   current: PinnedImage | undefined,
   { backend, before, request }: Call,
 ): Promise<ResolveImageResponse | undefined> {
-  const { lookup } = backend.components;
   const { image, imageDigest: digest = "" } = spec.task.container;
+  const lookup = lookupOf(image, { backend, request });
   const domain = registryOfImage(image);
   if (domain === undefined) return undefined;
   const query = { reference: image, login: requestCredentials(domain, request), current };

@@ -7,6 +7,7 @@ import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { type ApiResponse, prefetchFirst, progressStream } from "../../server/response.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import { withStatuses } from "../../server/statuses.ts";
+import { runBuild } from "../../images/restricted.ts";
 import type { Backend, Route } from "../../route.ts";
 import { type ParsedBuildRequest, invalidBuildRequest } from "../request.ts";
 import { Progress, type TimedEvent } from "../progress.ts";
@@ -19,28 +20,27 @@ export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 50
   const version = query.string("version") || "1";
   if (version === "2") return buildTraced(request, backend);
   if (version !== "1") throw invalidBuildRequest(`invalid version "${version}": it must be 1 or 2`);
-  const running = start(readBuild(request), backend, request.signal);
+  const running = start(readBuild(request), request, backend);
   const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, ignoredLimits(query));
   return progressStream(await prefetchFirst(withFailure(messages)));
 });
 
 async function buildTraced(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { withSession, tracedMessages } = await import("./traced.ts");
-  const running = start(await withSession(readBuild(request), request, backend), backend, request.signal);
+  const running = start(await withSession(readBuild(request), request, backend), request, backend);
   return progressStream(
     await prefetchFirst(request.query.boolean("q") ? quietMessages(running) : tracedMessages(running)),
   );
 }
 
-function start(
-  requested: ParsedBuildRequest,
-  { components, clock }: Backend,
-  signal: AbortSignal,
-): RunningBuild<TimedEvent> {
-  const progress = new Progress(clock);
-  const result = components
-    .builder()
-    .then((builder) => builder.build({ ...requested, progress: (event) => progress.report(event, signal) }, signal));
+function start(requested: ParsedBuildRequest, request: ApiRequest, backend: Backend): RunningBuild<TimedEvent> {
+  const { signal } = request;
+  const progress = new Progress(backend.clock);
+  const result = runBuild(
+    { ...requested, progress: (event) => progress.report(event, signal) },
+    { backend, request },
+    signal,
+  );
   // The reader of the result may have disconnected.
   void result
     .finally(() => progress.end())

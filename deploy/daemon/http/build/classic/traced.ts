@@ -23,7 +23,7 @@ export async function withSession(
       "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
     );
   if (query.string("session") === "") return requested;
-  const session = await sessionsOf(backend).find(query.string("session"), request.signal);
+  const session = await sessionsOf(backend, request).find(query.string("session"), request.signal);
   const secrets = clientSecrets(session);
   return {
     ...requested,

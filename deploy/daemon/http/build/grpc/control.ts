@@ -20,9 +20,9 @@ export const control: Route = (request, backend) =>
       unary(CONTROL.listWorkers, () => listWorkers(backend)),
       // No history is stored. Returning an error would break --metadata-file, which Compose uses.
       streaming(CONTROL.history, () => Promise.resolve()),
-      sessionHandler(backend),
-      ...solveHandlers(backend),
-      ...usageHandlers(backend),
+      sessionHandler(backend, request),
+      ...solveHandlers(backend, request),
+      ...usageHandlers(backend, request),
     ]),
   );
 

@@ -10,7 +10,9 @@ import { type GrpcCallContext, type Handler, streaming, unary } from "../../../.
 import { GrpcError, STATUS, excerptIn } from "../../../../../proto/buildkit/status.ts";
 import type { Plan, PlanRequest, Pong, SolveRequest, SolveResponse } from "../../../../../proto/gen/buildkit.ts";
 import { fullReference, parseImageReference } from "../../../../../proto/model/image/reference.ts";
+import { runBuild } from "../../images/restricted.ts";
 import type { Backend } from "../../route.ts";
+import type { ApiRequest } from "../../server/request.ts";
 import { imageOutput, invalidBuildRequest } from "../request.ts";
 import { sessionsOf } from "../session/sessions.ts";
 import { type Warning, checkResult } from "./check.ts";
@@ -35,17 +37,19 @@ const PONG: Pong = {
 
 interface Scope {
   readonly backend: Backend;
+  /** The request that opened the connection. */
+  readonly upgrade: ApiRequest;
   readonly jobs: Jobs;
   readonly job: Job;
   readonly signal: AbortSignal;
 }
 
-export function solveHandlers(backend: Backend): Handler[] {
+export function solveHandlers(backend: Backend, upgrade: ApiRequest): Handler[] {
   const jobs = new Jobs(backend.clock);
   const jobOf = (call: GrpcCallContext): Job => jobs.getOrCreate(call.metadata("buildkit-controlapi-buildid")[0]);
   return [
     unary(CONTROL.solve, (request, { signal }) =>
-      solve(request, { backend, jobs, job: jobs.getOrCreate(request.ref), signal }),
+      solve(request, { backend, upgrade, jobs, job: jobs.getOrCreate(request.ref), signal }),
     ),
     streaming(CONTROL.status, async (call) => {
       const { progress } = jobs.getOrCreate((await singleMessage(call)).name);
@@ -53,7 +57,7 @@ export function solveHandlers(backend: Backend): Handler[] {
     }),
     unary(BRIDGE.ping, () => PONG),
     unary(BRIDGE.plan, async (request, call) => ({
-      plan: await makePlan(request, { backend, jobs, job: jobOf(call), signal: call.signal }),
+      plan: await makePlan(request, { backend, upgrade, jobs, job: jobOf(call), signal: call.signal }),
     })),
     // Evaluate asks for the steps to run now. They run before Solve returns, and Solve reports any failure.
     unary(BRIDGE.evaluate, () => ({})),
@@ -107,18 +111,18 @@ async function makePlan(plan: PlanRequest, scope: Scope): Promise<Plan> {
 
 async function build(
   plan: PlanRequest,
-  { backend, jobs, job, signal }: Scope,
+  { backend, upgrade, jobs, job, signal }: Scope,
   progress: BuildRequest["progress"] = (event) => job.progress.report(event, signal),
 ): Promise<BuildResult> {
   if (plan.frontend !== "dockerfile.v0")
     throw invalidBuildRequest("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
   const request = await abortable(job.request.promise, signal);
-  const session = await sessionsOf(backend).find(request.session, signal);
+  const session = await sessionsOf(backend, upgrade).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };
   const requested = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
   const output = job.isContext === true && requested.output.kind === "cache" ? imageOutput([]) : requested.output;
   try {
-    return await (await backend.components.builder()).build({ ...requested, output, progress }, signal);
+    return await runBuild({ ...requested, output, progress }, { backend, request: upgrade }, signal);
   } catch (error) {
     throw withExcerpt(error);
   }

@@ -7,17 +7,21 @@ import { CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
 import type { UsageRecord, UsageRequest } from "../../../../../proto/gen/buildkit.ts";
 import { compileFilters } from "../../../../../proto/model/filters.ts";
+import { requireAdmin } from "../../images/restricted.ts";
 import type { Backend } from "../../route.ts";
+import type { ApiRequest } from "../../server/request.ts";
 import { splitCommaList } from "../request.ts";
 import { CACHE_FILTERS, cacheRecords, pruneCache } from "../cache.ts";
 import { toTimestamp } from "./status.ts";
 
-export function usageHandlers(backend: Backend): Handler[] {
+export function usageHandlers(backend: Backend, upgrade: ApiRequest): Handler[] {
   return [
-    unary(CONTROL.diskUsage, async (request) => ({
-      records: (await cacheRecords(backend)).filter(matcherOf(request, backend.clock.now())).map(recordOf),
-    })),
+    unary(CONTROL.diskUsage, async (request, { signal }) => {
+      await requireAdmin("DiskUsage", { backend, request: upgrade }, signal);
+      return { records: (await cacheRecords(backend)).filter(matcherOf(request, backend.clock.now())).map(recordOf) };
+    }),
     streaming(CONTROL.prune, async (call) => {
+      await requireAdmin("Prune", { backend, request: upgrade }, call.signal);
       const request = await singleMessage(call);
       const gone = await pruneCache({ ...request, matches: matcherOf(request, backend.clock.now()) }, backend);
       for (const record of gone) await call.send(recordOf(record));

@@ -8,6 +8,7 @@ import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
 import { CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type Handler, streaming } from "../../../../../proto/buildkit/server.ts";
+import type { ApiRequest } from "../../server/request.ts";
 import { http2 } from "../../server/response.ts";
 import type { Backend, Route } from "../../route.ts";
 import { invalidBuildRequest } from "../request.ts";
@@ -61,30 +62,38 @@ class Sessions {
 
 const sessionsByBackend = new WeakMap<Backend, Sessions>();
 
-export function sessionsOf(backend: Backend): Sessions {
+/** A session serves its client's files, secrets and credentials, so each user has their own session IDs. */
+export function sessionsOf(backend: Backend, { caller }: ApiRequest): Pick<Sessions, "find" | "has" | "keep"> {
   const sessions = sessionsByBackend.get(backend) ?? new Sessions(backend.clock);
   sessionsByBackend.set(backend, sessions);
-  return sessions;
+  const own = (id: string): string => `${caller.kind === "user" ? caller.keyHash : "local"} ${id}`;
+  return {
+    has: (id) => sessions.has(own(id)),
+    keep: (id, session) => sessions.keep(own(id), session),
+    find: (id, signal) => sessions.find(own(id), signal),
+  };
 }
 
 export const acceptSession: Route = (request, backend) =>
   http2(
     request,
-    sessionRegistrar((name) => request.header(name), backend),
+    sessionRegistrar((name) => request.header(name), sessionsOf(backend, request)),
   );
 
 /** Serves a session tunneled through a gRPC call. buildx opens an extra one when builds share a directory. */
-export function sessionHandler(backend: Backend): Handler {
+export function sessionHandler(backend: Backend, request: ApiRequest): Handler {
   return streaming(CONTROL.session, async (call) => {
     const [ours, theirs] = duplexPair();
-    const kept = sessionRegistrar((name) => call.metadata(name).join(), backend)(ours);
+    const kept = sessionRegistrar((name) => call.metadata(name).join(), sessionsOf(backend, request))(ours);
     await Promise.race([kept, tunnel(theirs, call)]);
     ours.destroy();
   });
 }
 
-function sessionRegistrar(header: (name: string) => string, backend: Backend): (connection: Duplex) => Promise<void> {
-  const sessions = sessionsOf(backend);
+function sessionRegistrar(
+  header: (name: string) => string,
+  sessions: ReturnType<typeof sessionsOf>,
+): (connection: Duplex) => Promise<void> {
   const id = header("x-docker-expose-session-uuid");
   if (id === "") throw invalidBuildRequest("missing header X-Docker-Expose-Session-Uuid");
   if (sessions.has(id)) throw new SwarmError("AlreadyExists", `session ${id} already exists`);

@@ -1,0 +1,66 @@
+// Keeps requests that are made for a deployer away from addresses that only the node itself can reach. The rule applies
+// to the address that is dialed, so neither a redirect nor a name that changes its answer gets past it.
+
+import { lookup } from "node:dns/promises";
+import { BlockList, type LookupFunction, isIP, isIPv6 } from "node:net";
+import type { LookupAddress } from "node:dns";
+
+/** Returns true for an IP address that must not be dialed. */
+export type AddressRule = (address: string) => boolean;
+
+const NODE_LOCAL = new BlockList();
+// Linux connects the unspecified address to the host itself. These also match as IPv4-mapped IPv6 addresses.
+NODE_LOCAL.addSubnet("0.0.0.0", 8);
+NODE_LOCAL.addSubnet("127.0.0.0", 8);
+NODE_LOCAL.addSubnet("169.254.0.0", 16);
+NODE_LOCAL.addSubnet("::", 127, "ipv6");
+NODE_LOCAL.addSubnet("fe80::", 10, "ipv6");
+// EC2's instance metadata, the counterpart of its link-local IPv4 address.
+NODE_LOCAL.addSubnet("fd00:ec2::", 32, "ipv6");
+
+/** Whether the address is a loopback, unspecified or link-local one. */
+export function isNodeLocal(address: string): boolean {
+  const [bare = ""] = address.split("%", 1);
+  return isIP(bare) === 0 || NODE_LOCAL.check(bare, isIPv6(bare) ? "ipv6" : "ipv4");
+}
+
+export class ForbiddenAddress extends Error {
+  readonly code = "FORBIDDEN_ADDRESS";
+
+  constructor(host: string) {
+    super(`${host} is a loopback or link-local address of the node, which only admins may reach`);
+  }
+}
+
+/** Resolves a name or an IP address. Throws ForbiddenAddress if any of its addresses is forbidden. */
+async function permittedAddresses(host: string, forbids: AddressRule): Promise<LookupAddress[]> {
+  const addresses = await lookup(host, { all: true });
+  if (addresses.some(({ address }) => forbids(address))) throw new ForbiddenAddress(host);
+  return addresses;
+}
+
+/** The `lookup` option for a direct connection. Node does not call it for an IP address, so also call `checkHost`. */
+export function guardedLookup(forbids: AddressRule): LookupFunction {
+  return (host, { all }, done) => {
+    permittedAddresses(host, forbids).then(
+      (found) => (all === true ? done(null, found) : done(null, found[0]?.address ?? "", found[0]?.family)),
+      (error: unknown) => done(error as Error, ""),
+    );
+  };
+}
+
+/**
+ * Throws ForbiddenAddress for a forbidden IP address. A proxy resolves names itself, so before it gets one, the name is
+ * checked as far as this node can resolve it.
+ */
+export async function checkHost(
+  host: string,
+  { forbids, isProxied }: { readonly forbids: AddressRule; readonly isProxied: boolean },
+): Promise<void> {
+  if (isIP(host) !== 0) {
+    if (forbids(host)) throw new ForbiddenAddress(host);
+  } else if (isProxied)
+    await permittedAddresses(host, forbids).catch((error: unknown) => {
+      if (error instanceof ForbiddenAddress) throw error;
+    });
+}

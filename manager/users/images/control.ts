@@ -1,0 +1,75 @@
+// Puts image admission in front of a deployer's calls that carry a spec, and lets them copy their images to nodes.
+
+import { childSignal } from "../../../proto/base/abort.ts";
+import type { RegistryLogins } from "../../../proto/gen/stacks.ts";
+import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { imageDenied } from "../../../proto/model/users/images.ts";
+import { requireStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
+import type { ClusterControl } from "../../control/cluster-control.ts";
+import { type SendImageDeps, sendImage } from "../../control/images/send-image.ts";
+import { findService } from "../../control/services/services.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import { Admission, type AdmissionDeps } from "./admit.ts";
+
+/** `control` checks everything else, including that the user owns the service. */
+export function admitImages(
+  control: ClusterControl,
+  deps: AdmissionDeps & SendImageDeps,
+  user: NormalizedUser,
+): ClusterControl {
+  const admitted = async <Request extends { readonly spec: ServiceSpec | undefined }>(
+    request: Request & { readonly id?: string; readonly logins?: RegistryLogins | undefined },
+    { signal }: CallContext,
+  ): Promise<Request> => {
+    if (request.spec === undefined) return request;
+    const { id = "", logins } = request;
+    const spec = normalizeServiceSpec(request.spec);
+    const before = id === "" ? undefined : findService(deps.store.view(), id).spec;
+    requireStack(user, (before ?? spec).labels[STACK_LABEL]);
+    const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal });
+    return { ...request, spec: await admission.admit(spec, before) };
+  };
+  return {
+    ...control,
+    createService: async (request, context) => control.createService(await admitted(request, context), context),
+    updateService: async (request, context) =>
+      control.updateService({ ...(await admitted(request, context)), imageResolved: true }, context),
+    planService: async (request, context) => control.planService(await admitted(request, context), context),
+
+    async *deployStack(requests, context) {
+      const { options, stack } = await receiveStack(requests);
+      requireStack(user, stack.name);
+      const lookups = childSignal(context.signal);
+      const admission = new Admission(deps, { user, logins: options.logins?.logins ?? [], signal: lookups.signal });
+      const services = await Promise.all(
+        stack.services.map(async (service) => {
+          if (service.spec === undefined) return service;
+          const before = liveServiceNamed(deps.store.view(), service.spec.name)?.spec;
+          return { ...service, spec: await admission.admit(normalizeServiceSpec(service.spec), before) };
+        }),
+      ).finally(() => {
+        lookups.abort();
+        lookups.release();
+      });
+      yield* control.deployStack(stackMessages({ ...stack, services }, options), context);
+    },
+
+    async *sendImage(request, context) {
+      const { digest, name: image } = request;
+      const reference = parseImageReference(image);
+      const admission = new Admission(deps, { user, logins: [], signal: context.signal });
+      const wanted = { image, imageDigest: digest };
+      const found = await admission.onManagers(wanted, { waits: true });
+      if (found?.digest !== digest) throw imageDenied(user, image);
+      // A name with a digest moves no tag on the other nodes.
+      const name = familiarReference({ ...reference, tag: undefined, digest });
+      yield* sendImage(deps, { ...request, name }, context);
+    },
+  };
+}

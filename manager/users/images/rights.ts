@@ -1,0 +1,62 @@
+// Derives a deployer's rights to registries and tags from their grants and the cluster's state.
+
+import type { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { type ImageReference, familiarReference, tagOfImage } from "../../../proto/model/image/reference.ts";
+import {
+  credentialsForPull,
+  isClusterCredential,
+  isSameCredential,
+  newestFirst,
+} from "../../../proto/model/image/registry-credentials.ts";
+import { pinnedImageOf } from "../../../proto/model/image/service-image.ts";
+import { isGranted } from "../../../proto/model/users/grants.ts";
+import { type ImageRights, type RegistryRights, imageGrant } from "../../../proto/model/users/images.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { ownServices } from "./deployed.ts";
+import { claimTag } from "./names.ts";
+
+/** Registries lock an account after repeated failures. */
+const OWN_LOGINS_MAX = 3;
+
+export function imageRightsOf(store: Pick<Store, "view">, user: NormalizedUser): ImageRights {
+  return {
+    user,
+    registry: (reference) => registryRights(store.view(), user, reference),
+    mayReach: (registry) =>
+      isGranted(user, { kind: "login", value: registry }) ||
+      user.spec.allow.some((text) => ["image", "build"].some((kind) => text.startsWith(`${kind}=${registry}/`))),
+    pinnedAs: (tag) =>
+      ownServices(store.view(), user)
+        .filter(({ pendingDelete, spec }) => !pendingDelete && tagOfImage(spec.task.container.image) === tag)
+        .sort((a, b) => b.meta.version - a.meta.version)
+        .map(pinnedImageOf)
+        .filter(({ digest }) => digest !== ""),
+    claim: (tag, current) => claimTag(store.view(), user, { tag, current }),
+  };
+}
+
+function registryRights(view: ReadTx, user: NormalizedUser, reference: ImageReference): RegistryRights {
+  const { domain: registry } = reference;
+  const image = familiarReference(reference);
+  const hasImage = isGranted(user, imageGrant(image));
+  const hasLogin = isGranted(user, { kind: "login", value: registry.toLowerCase() });
+  const stored = view.registryCredentials.byRegistry(registry.toLowerCase());
+  const services = new Set(ownServices(view, user).map(({ id }) => id));
+  const own = newestFirst(stored.filter(({ serviceId }) => services.has(serviceId)));
+  // The login grant covers the cluster's own credentials, but not those that other services were deployed with.
+  const shared = hasImage ? stored : stored.filter((each) => hasLogin && isClusterCredential(each));
+  return {
+    isTrusted: hasImage || hasLogin || isGranted(user, imageGrant(image, "build")),
+    usesHostLogins: hasImage || hasLogin,
+    logins: distinct([
+      ...distinct(own.map(({ spec }) => ({ ...spec, registry }))).slice(0, OWN_LOGINS_MAX),
+      ...credentialsForPull(shared, { registry }),
+    ]),
+  };
+}
+
+function distinct(logins: readonly RegistryLogin[]): readonly RegistryLogin[] {
+  return logins.filter((login, at) => logins.findIndex((other) => isSameCredential(login, other)) === at);
+}
