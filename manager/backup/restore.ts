@@ -1,5 +1,5 @@
 // Builds a new Raft group's initial state from a backup, with this node as the only manager and a new certificate for
-// it. Services, tasks, workers, the permanent join tokens and the CA are unchanged.
+// it. Services, tasks, workers, the permanent join tokens and the CA are unchanged, and users are suspended.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -18,6 +18,7 @@ import { Authority } from "../ca/authority.ts";
 import { draftStore } from "../membership/initial-state.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import type { Store } from "../store/store.ts";
+import { suspendRestoredUsers } from "../users/recovery.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
@@ -70,6 +71,7 @@ export async function restoreGroup(
     for (const token of tx.joinTokens.all()) tx.joinTokens.update(revoked(token, "a restore from a backup"));
   });
   await endDeployments(draft);
+  await suspendRestoredUsers(draft);
   await dropEarlierHold(draft);
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });

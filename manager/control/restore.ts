@@ -24,7 +24,11 @@ const LISTED_MAX = 1_000;
 
 export function restoreStatus(view: ReadTx): RestoreStatus {
   const hold = restoreHoldOf(view);
-  if (hold === undefined) return RestoreStatus.create();
+  const unconfirmedUsers = view.users
+    .all()
+    .flatMap(({ spec, unconfirmed }) => (unconfirmed ? [spec.name] : []))
+    .sort(compareText);
+  if (hold === undefined) return { ...RestoreStatus.create(), unconfirmedUsers };
   const { awaited, down } = unreportedNodes(view);
   const kept = keptTasks(view)
     .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isTerminal(status.state))
@@ -38,6 +42,7 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
     downNodes: down.map(nodeName).sort(compareText),
     unknownNodes: hold.unknownNodes,
     servicesWithoutSecrets: servicesWithoutSecrets(view).slice(0, LISTED_MAX),
+    unconfirmedUsers,
   };
 }
 

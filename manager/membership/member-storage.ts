@@ -14,6 +14,7 @@ import { nodeDisk } from "../replication/storage/node-disk.ts";
 import { RaftStorage, type RaftStorageOptions } from "../replication/storage/raft-storage.ts";
 import { forceNewCluster } from "../replication/replicated-log-offline.ts";
 import type { Store } from "../store/store.ts";
+import { suspensionEntries } from "../users/recovery.ts";
 import { discardLog } from "./unused-log.ts";
 
 /** Returns undefined if the log is missing or empty. */
@@ -70,7 +71,10 @@ export async function openForcedStorage(options: GroupManagerOptions, signal: Ab
       `${join(options.stateDir, "manager")} has no Raft log: this node was not a manager, so it cannot force a new cluster`,
     );
   try {
-    await forceNewCluster(storage, { self: { addr: options.advertiseAddr } });
+    await forceNewCluster(storage, {
+      self: { addr: options.advertiseAddr },
+      ifIncomplete: () => suspensionEntries(storage, options.clock.now()),
+    });
   } catch (error) {
     await storage.close();
     throw error;

@@ -4,7 +4,9 @@
 import { ENTRY_CONF_CHANGE, type Entry, type HardState, type Index, RawNode, encodeConfChange } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { StoreChanges } from "../../proto/gen/control.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
+import { encodeStored } from "../../proto/model/stored-changes.ts";
 import { type Member, type Membership, nextMembership } from "./membership.ts";
 import { readConfEntry } from "./membership-change.ts";
 import type { LogMeta, LogStorage } from "./replicated-log-storage.ts";
@@ -30,7 +32,11 @@ export function bootstrapLog(first: { readonly self: Member; readonly clusterId:
  */
 export async function forceNewCluster(
   storage: LogStorage,
-  options: { readonly self: { readonly addr: string } },
+  options: {
+    readonly self: { readonly addr: string };
+    /** Committed in the same write if there were other members, whose logs may have been longer. */
+    readonly ifIncomplete?: () => Promise<readonly StoreChanges[]>;
+  },
 ): Promise<void> {
   const { raftId, nodeId } = storage.meta;
   const snapshot = await storage.loadSnapshot();
@@ -49,6 +55,9 @@ export async function forceNewCluster(
   for (const other of membership.members) {
     if (other.raftId !== raftId) entries.push(confEntry("removeNode", { member: other, at: { index: ++index, term } }));
   }
+  if (membership.members.some((other) => other.raftId !== raftId))
+    for (const changes of (await options.ifIncomplete?.()) ?? [])
+      entries.push({ index: ++index, term, type: 0, data: encodeStored(changes) });
   const result = await storage.append({ hard: { term, vote: raftId, commit: index }, entries });
   if (result.kind === "full")
     throw new SwarmError("Unavailable", `the disk is full: ${result.reason}; free some space first`);

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { warnAfterForcedInit } from "../user/unconfirmed.ts";
 import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
@@ -115,6 +116,7 @@ export function addSwarm(command: Command, context: Context): void {
         await changeSettings(context, { defaultLogDriver, defaultLogOpt });
       if (forceNewCluster && hasPoolFlags(options)) await changeSettings(context, poolFlagsOf(options));
       await changeWebhooks(context, webhooks);
+      if (forceNewCluster) await warnAfterForcedInit(context);
     });
 
   addressFlags(

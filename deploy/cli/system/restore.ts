@@ -8,6 +8,7 @@ import { RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
 import { type Context, print, warn } from "../context.ts";
+import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
 import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
@@ -42,6 +43,7 @@ export function addRestore(command: Command, context: Context): void {
       const status = await (await context.control()).getRestore({}, { signal: context.signal });
       if (status.held) printDifferences(context, status);
       else print(context, NOT_HELD);
+      warnOfUnconfirmedUsers(context, status);
     });
 }
 
@@ -65,12 +67,15 @@ async function restore(context: Context, file: string, options: Options): Promis
   const backup = await readBackup(file, header, context.stdin);
   const local = await context.local();
   const { version } = await local.version({}, { signal: context.signal });
-  const isHeld = !header.apply && levelOfVersion(version) >= RESTORE_HOLD.level;
+  const hasStatus = levelOfVersion(version) >= RESTORE_HOLD.level;
+  const isHeld = !header.apply && hasStatus;
   if (!header.apply && !isHeld)
     warn(context, `WARNING: this daemon runs ${version}, which removes the tasks that differ from the backup at once.`);
   for await (const restored of local.restoreCluster(backup, { signal: context.signal }))
     print(context, `Swarm restored: current node (${restored.nodeId}) is now its manager, at ${restored.addr}.`);
   await warnOfEmptySecrets(context);
+  if (hasStatus)
+    warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal: context.signal }));
   if (!isHeld) return;
   const status = await until(context, ({ awaitedNodes }) => awaitedNodes.length === 0, REPORTS_MS);
   if (status.held) printDifferences(context, status);
@@ -79,6 +84,7 @@ async function restore(context: Context, file: string, options: Options): Promis
 
 async function apply(context: Context): Promise<void> {
   const before = await (await context.control()).applyRestore({}, { signal: context.signal });
+  warnOfUnconfirmedUsers(context, before);
   if (!before.held) {
     print(context, NOT_HELD);
     return;

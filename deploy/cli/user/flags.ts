@@ -6,7 +6,8 @@ import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { parseBytes, parseCpus } from "../../../proto/base/units.ts";
 import { UserLimits, UserRole } from "../../../proto/gen/users.ts";
 import { normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
-import { GRANT_KINDS, normalizeGrant } from "../../../proto/model/users/grants.ts";
+import { GRANT_KINDS } from "../../../proto/model/users/grants.ts";
+import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
 import { addSwitch, collect, parseIntegerFlag } from "../options.ts";
 

@@ -5,7 +5,7 @@ import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { UserLimits, UserRole, UserSpec } from "../../../proto/gen/users.ts";
 import { isId } from "../../../proto/model/ids.ts";
 import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
-import { normalizeGrant } from "../../../proto/model/users/grants.ts";
+import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { type NormalizedUser, ROLE_NAMES, SELF, USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";

@@ -1,9 +1,6 @@
 // Grants: exceptions that an admin makes for a deployer, written as "kind=value". A value that ends in "*" matches any
 // text with that prefix.
 
-import { capabilityName } from "../../base/capabilities.ts";
-import { SwarmError } from "../../base/errors.ts";
-import { cleanPath } from "../../base/path.ts";
 import { denied } from "./permissions.ts";
 import type { NormalizedUser } from "./user.ts";
 
@@ -45,37 +42,8 @@ export function requireGrant(user: NormalizedUser, action: string, ...grants: re
   throw denied(user, `may not ${action} without the grant ${missing.join(", ")}; an admin can add it with \`${fix}\``);
 }
 
-const PORTS = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/;
-
-const GRANT_LENGTH_MAX = 300;
-
-/** Returns the form in which a grant is stored and compared. Throws InvalidArgument. */
-export function normalizeGrant(text: string): string {
-  const invalid = (reason: string): SwarmError =>
-    new SwarmError("InvalidArgument", `invalid grant ${JSON.stringify(text.slice(0, 80))}: ${reason}`);
-  const kind = GRANT_KINDS.find((each) => text.startsWith(`${each}=`));
-  if (kind === undefined) throw invalid(`expected KIND=VALUE, where KIND is one of ${GRANT_KINDS.join(", ")}`);
-  const value = text.slice(kind.length + 1);
-  if (text.length > GRANT_LENGTH_MAX) throw invalid(`it must be at most ${GRANT_LENGTH_MAX} characters`);
-  if (value === "*") return text;
-  if (!/^[^\s\p{C},*]+\*?$/u.test(value))
-    throw invalid('expected one value without whitespace or commas, with "*" only at its end');
-  if (kind === "port") {
-    const [, first, last = first, protocol = "tcp"] = PORTS.exec(value) ?? [];
-    const [from, to] = [Number(first), Number(last)];
-    if (!(from >= 1 && from <= to && to <= 65_535))
-      throw invalid("expected a port or range from 1 to 65535, such as 80, 8000-8099 or 53/udp");
-    return `port=${from}${to === from ? "" : `-${to}`}${protocol === "tcp" ? "" : `/${protocol}`}`;
-  }
-  if (kind === "capability") {
-    const name = capabilityName(value);
-    if (name === null) throw invalid("unknown capability");
-    return `capability=${name}`;
-  }
-  if (kind !== "bind") return text;
-  if (!value.startsWith("/")) throw invalid("the path must be absolute");
-  return `bind=${cleanPath(value)}`;
-}
+/** Captures the first port, the last port and the protocol. */
+export const PORTS: RegExp = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/;
 
 function isInPortRange(value: string, range: string): boolean {
   const [, port, end = port, protocol = "tcp"] = PORTS.exec(value) ?? [];
