@@ -8,7 +8,6 @@ import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { Manager } from "../../../../manager/manager.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { UserSpec } from "../../../../proto/gen/users.ts";
-import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 import { type TestUser, type UserSetup, createTestUser, newUserKey, rotateTestUser } from "../../../support/users.ts";
 
@@ -156,7 +155,8 @@ test("events and diff name each change's author, and nothing shows the CA's key"
       : [],
   );
   assert.deepEqual(ofUsers, ["create ann root", "create bob root", "update bob ann", "remove bob root"]);
-  const { objects } = await group.settle(collectPages(manager.queries.diffPast({ sinceMs: 0 }, LOCAL)));
+  const pages = await group.settle(Array.fromAsync(manager.queries.diffPast({ sinceMs: 0 }, LOCAL)));
+  const objects = pages.flatMap((page) => page.objects);
   assert.deepEqual(
     objects.filter(({ type }) => type.startsWith("user")).map(({ change, name }) => `${name} ${change}`),
     ["ann added", "bob added and removed"],

@@ -13,8 +13,8 @@ import { seededRandom } from "../../../../../proto/base/random.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
 import { addCluster, memoryStore } from "../../../../support/cluster-state.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
+import { clientOf } from "../../../../support/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
-import { clientOf } from "../../../../support/stack-cluster.ts";
 
 type Run = (line: string, setup?: CommandSetup) => Promise<CommandOutcome>;
 
