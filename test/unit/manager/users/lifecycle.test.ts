@@ -166,9 +166,8 @@ test("events and diff name each change's author, and nothing shows the CA's key"
     past.userCas.all().map(({ keyPem }) => keyPem),
     [""],
   );
-  const watch = manager.control
-    .watch({ kinds: [], serviceId: "", includePresent: true }, LOCAL)
-    [Symbol.asyncIterator]();
+  const stream = manager.control.watch({ kinds: [], serviceId: "", includePresent: true }, LOCAL);
+  const watch = stream[Symbol.asyncIterator]();
   const present = JSON.stringify(await group.settle(watch.next()));
   await watch.return?.();
   assert.match(present, /"ann"/);

@@ -111,7 +111,8 @@ test("update edits lists and limits in their stored form, and a new role drops a
 test("rejects invalid users and stores nothing", async () => {
   const user = await userCommand();
   const deployer = "create ci --role deployer --stack shop";
-  const many = (count: number, flag: string): string => Array.from({ length: count }, (_, at) => flag + at).join(" ");
+  const many = (count: number, flag: string): string =>
+    Array.from({ length: count }, (_, at) => `${flag}${at}`).join(" ");
   const each = (prefix: string, values: string, message: RegExp): (readonly [string, RegExp])[] =>
     values.split(" ").map((value) => [`${prefix}${value}`, message]);
   const cases = [
