@@ -62,8 +62,10 @@ function tsswarm(line: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
 
 before(async () => {
   for (const path of [home, bin]) fs.mkdirSync(path);
-  // The user may be unable to enter the directory of the original.
-  fs.copyFileSync(process.env["TSSWARM_TEST_NODE"] ?? process.execPath, join(bin, "node"));
+  const otherNode = process.env["TSSWARM_TEST_NODE"];
+  // The user may be unable to enter the clone.
+  if (otherNode === undefined) fs.copyFileSync(process.execPath, join(bin, "node"));
+  else fs.symlinkSync(otherNode, join(bin, "node"));
   const tarball = await tool(process.execPath, join(ROOT, "deploy/packaging/client/main.ts"), "--out", dir);
   fs.writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
   await tool("npm", "install", "--offline", "--ignore-scripts", tarball.trim());
