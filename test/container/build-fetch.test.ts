@@ -12,28 +12,35 @@ import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { SshAgent } from "../../agent/builder/types.ts";
+import { isNodeLocal } from "../../agent/image/registry/address-rule.ts";
 import { access, copied, copy, dateOf, scratch, tarOf } from "../build/support/copying.ts";
 
 const REPOSITORY = join(scratch, "r.git");
 const [HOST, OTHER] = [await serve(), await serve()];
 const BASE = `http://${HOST}`;
+/** Stands for an address that only the node can reach. */
+const INNER = await serve("127.0.0.2");
+let innerRequests = 0;
 const REDIRECTS: Readonly<Record<string, string>> = {
   "/near": "/login",
   "/far": `http://${OTHER}/login`,
   "/loop": "/loop",
+  "/inner": `http://${INNER}/plain`,
+  "/inner.git/info/refs?service=git-upload-pack": `http://${INNER}/r.git/info/refs?service=git-upload-pack`,
   "/local": `file://${scratch}`,
 };
 
-async function serve(): Promise<string> {
-  const server = createServer((request, response) => void answer(request, response)).listen(0, "127.0.0.1");
+async function serve(address = "127.0.0.1"): Promise<string> {
+  const server = createServer((request, response) => void answer(request, response)).listen(0, address);
   await once(server, "listening");
   after(() => server.close().closeAllConnections());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `${address}:${(server.address() as AddressInfo).port}`;
 }
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
   const { url = "" } = request;
   const login = atob(request.headers.authorization?.slice("Basic ".length) ?? "");
+  if (request.headers.host === INNER) innerRequests += 1;
   if (url in REDIRECTS) return response.writeHead(302, { location: REDIRECTS[url] }).end();
   if (url.startsWith("/stalls")) return undefined;
   if (url.startsWith("/private") && !login.endsWith(":sesame")) return response.writeHead(403).end();
@@ -162,4 +169,38 @@ test("a context has the date of its commit, of its download, or of its newest fi
 test("a fetch from a stalled server can be aborted", async () => {
   for (const path of ["stalls", "stalls.git"])
     await assert.rejects(copy(`ADD ${BASE}/${path} /`, { signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
+});
+
+test("a forbidden address is not dialed by a download or by git, also after a redirect or for a submodule", async () => {
+  const forbids = (address: string): boolean => address === "127.0.0.2";
+  const modules = blob(`[submodule "s"]\npath=s\nurl=http://${INNER}/r.git\n`);
+  commit("heads/inner", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
+  const urls = [
+    `http://${INNER}/plain`,
+    `http://${INNER}/r.git`,
+    `${BASE}/inner`,
+    `${BASE}/inner.git`,
+    `${BASE}/r.git#inner`,
+  ];
+  for (const url of urls) await assert.rejects(copy(`ADD ${url} /x`, { forbids }), /loopback or link-local/, url);
+  const context = { kind: "url", url: `${BASE}/inner` } as const;
+  await assert.rejects(copy("COPY . /", { context, forbids }), /loopback or link-local/);
+  assert.equal(innerRequests, 0);
+  for (const url of urls) await copy(`ADD ${url} /x`);
+  assert.equal(await copied(`ADD ${BASE}/r.git#v1 /`, { forbids }), "a=1");
+  assert.equal(await copied(`ADD ${BASE}/plain /`, { forbids }), "plain=text");
+});
+
+test("under an address rule, names are checked when dialed, and git uses only HTTP", async () => {
+  for (const path of ["plain", "r.git"])
+    await assert.rejects(
+      copy(`ADD ${BASE.replace("127.0.0.1", "localhost")}/${path} /`, { forbids: isNodeLocal }),
+      /localhost is a loopback/,
+    );
+  const forbids = (): boolean => false;
+  for (const scheme of ["git", "ssh"])
+    await assert.rejects(copy(`ADD ${scheme}://${HOST}/r.git /`, { forbids }), /only admins can fetch/);
+  const modules = blob(`[submodule "s"]\npath=s\nurl=git://${HOST}/r.git\n`);
+  commit("heads/plain", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
+  await assert.rejects(copy(`ADD ${BASE}/r.git#plain /`, { forbids }), /'git' not allowed/);
 });

@@ -1,0 +1,164 @@
+// A deployer's builds and image calls against a real image store: what they can read, which tags they move, and that
+// their cache is their own.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { type BuildRequest, RestrictedImages } from "../../agent/index.ts";
+import { CACHE_FIELD } from "../../agent/builder/cache/remote.ts";
+import type { GateDeps } from "../../deploy/daemon/access/deps.ts";
+import { restrictLocalImages } from "../../deploy/daemon/access/images/local.ts";
+import { imageRightsOf } from "../../manager/users/images/rights.ts";
+import { systemClock as clock } from "../../proto/base/clock.ts";
+import { User, UserRole } from "../../proto/gen/users.ts";
+import { normalizeUser } from "../../proto/model/users/user.ts";
+import { BASE, type Built, openBuildNode } from "../build/support/node.ts";
+import { memoryStore } from "../support/cluster-state.ts";
+import { LOCAL } from "../support/network-control.ts";
+import { testClient } from "../support/registry/client.ts";
+import { startMockRegistry } from "../support/registry/mock-registry.ts";
+import { TYPES, partOf, referenceTo, sampleImage } from "../support/registry/sample-image.ts";
+
+const node = await openBuildNode("deployer");
+const registry = await startMockRegistry();
+after(() => registry.close());
+
+function imagesOf(stack: string, ...allow: string[]): RestrictedImages {
+  const user = normalizeUser(
+    User.fromPartial({ spec: { name: "ci", role: UserRole.DEPLOYER, stacks: [stack], allow } }),
+  );
+  const { client } = testClient();
+  const none = (): Promise<never[]> => Promise.resolve([]);
+  return new RestrictedImages(
+    {
+      images: node.images,
+      registries: client,
+      untrusted: client,
+      clock,
+      hostname: "m1",
+      findTag: none,
+      hostCredentials: none,
+    },
+    imageRightsOf(memoryStore(clock), user),
+  );
+}
+
+function buildAs(stack: string, dockerfile: string, more: Partial<BuildRequest> = {}): Promise<Built> {
+  const restriction = { cacheScope: stack, images: imagesOf(stack) };
+  return node.build(dockerfile, { output: { kind: "image", tags: [`${stack}-app`] }, restriction, ...more });
+}
+
+const named = (tag: string): Partial<BuildRequest> => ({ output: { kind: "image", tags: [tag] } });
+const bank = await buildAs("bank", `FROM ${BASE}\nRUN echo secret >/pin`, {
+  ...named("bank-api"),
+  cacheTo: [{ kind: "inline" }],
+});
+await node.build(`FROM ${BASE}\nLABEL by=admin`, named("shop-tool"));
+
+test("builds on loaded images and the stack's own, but on no other by tag, digest or ID", async () => {
+  await buildAs("shop", `FROM ${BASE}\nLABEL a=1`, named("shop-base"));
+  await buildAs("shop", "FROM shop-base\nLABEL b=1");
+  const { digest } = await node.images.inspect("bank-api");
+  const refs = ["bank-api", "shop-tool", `shop-base@${digest}`, bank.id, bank.id.slice(7, 19)];
+  for (const ref of refs) {
+    const denial = { code: "PermissionDenied", message: /without the grant image=/ };
+    await assert.rejects(buildAs("shop", `FROM ${ref}`), denial, ref);
+    await assert.rejects(buildAs("shop", `FROM scratch\nCOPY --from=${ref} /pin /`), denial, ref);
+    await assert.rejects(buildAs("shop", `FROM ${BASE}\nRUN --mount=from=${ref},target=/m true`), denial, ref);
+    const namedContexts = new Map([["c", { kind: "image", ref } as const]]);
+    await assert.rejects(buildAs("shop", "FROM scratch\nCOPY --from=c /pin /", { namedContexts }), denial, ref);
+  }
+  const restriction = { cacheScope: "shop", images: imagesOf("shop", "image=bank-api") };
+  await buildAs("shop", "FROM scratch\nCOPY --from=bank-api /pin /", { restriction });
+});
+
+test("moves no tag of an admin, neither by naming its result nor by pulling a base image", async () => {
+  const before = await node.images.inspect("shop-tool");
+  await assert.rejects(buildAs("shop", `FROM ${BASE}`, named("shop-tool")), /belongs to an admin/);
+  await assert.rejects(buildAs("shop", `FROM ${BASE}`, named(BASE)), /grant build=base\/busybox/);
+  const name = `${registry.host}/pub:1`;
+  registry.content.add("pub", "1", sampleImage({ content: "public" }));
+  await node.images.tag("shop-tool", name);
+  for (const pull of [false, true]) {
+    const built = await buildAs("shop", `FROM ${name}\nLABEL c=1`, { pull });
+    assert.equal((await node.images.inspect(built.id)).labels["by"], undefined);
+    assert.equal((await node.images.inspect(name)).id, before.id);
+  }
+});
+
+test("cached steps and cache mounts are not shared with other scopes or with admins", async () => {
+  const file = `FROM ${BASE}\nRUN --mount=type=cache,target=/c echo found=$(ls /c); touch /c/left`;
+  for (const build of [() => buildAs("bank", file), () => node.build(file), () => buildAs("shop", file)]) {
+    assert.equal((await build()).log, "found=\n");
+    assert.deepEqual((await build()).ran, []);
+  }
+  assert.equal((await buildAs("shop", `${file}; true`)).log, "found=left\n");
+  const { ran, warnings } = await buildAs("shop", `FROM ${BASE}\nRUN echo secret >/pin`, { cacheFrom: ["bank-api"] });
+  assert.equal(ran.length, 1);
+  assert.match(warnings.join(), /ignoring cache bank-api/);
+});
+
+test("an imported cache cannot write the records of another scope", async () => {
+  const file = `FROM ${BASE}\nRUN echo target >/t`;
+  const recordOf = async (build: Promise<Built>): Promise<string> => {
+    await build;
+    const isIt = ({ description }: { readonly description: string }): boolean => description.includes("echo target");
+    const [record] = await node.builder.prune({ all: true, matches: isIt });
+    return record?.id ?? assert.fail("no record");
+  };
+  const [id, quickKey] = [await recordOf(node.build(file)), await recordOf(buildAs("shop", file))];
+  const cache = { rootfs: { diff_ids: [] }, [CACHE_FIELD]: [{ id, quickKey, diffId: "", createdAtMs: 1 }] };
+  const config = partOf(TYPES.config, Buffer.from(JSON.stringify(cache)));
+  const manifest = { schemaVersion: 2, mediaType: TYPES.manifest, config: referenceTo(config), layers: [] };
+  const root = partOf(TYPES.manifest, Buffer.from(JSON.stringify(manifest)));
+  registry.content.add("cache", "1", { root, manifests: [root], blobs: [config] });
+  const { ran, warnings } = await buildAs("shop", file, { cacheFrom: [`${registry.host}/cache:1`] });
+  assert.deepEqual([ran.length, warnings], [1, []]);
+  assert.equal((await node.build(file)).ran.length, 1);
+});
+
+test("lists, inspects, resolves, tags, pushes and removes only what is the deployer's", async () => {
+  const images = imagesOf("shop", `build=${registry.host}/shop/*`);
+  const deps = {
+    components: { images: node.images, engine: node.engine, restrictImages: () => images },
+    manager: () => ({ lookupState: () => ({ rightsOf: () => images.rights }) }),
+    local: {
+      removeImage: ({ ref }: { readonly ref: string }) => node.images.remove(ref, { force: false }, LOCAL.signal),
+    },
+  };
+  const local = restrictLocalImages(deps as unknown as GateDeps, images.rights.user);
+  const denial = { code: "PermissionDenied" };
+  const tags = (await local.listImages({}, LOCAL)).images.flatMap((image) => image.tags);
+  assert.deepEqual(tags.sort(), [BASE, "shop-app:latest", "shop-base:latest"]);
+  for (const ref of ["bank-api", bank.id, "shop-tool"]) {
+    await assert.rejects(local.inspectImage({ ref }, LOCAL), denial);
+    await assert.rejects(local.tagImage({ ref, target: "shop-copy" }, LOCAL), denial);
+  }
+  const resolve = async (reference: string): Promise<string> =>
+    (await local.resolveImage({ reference, login: undefined }, LOCAL)).digest;
+  assert.deepEqual(
+    [await resolve("bank-api"), await resolve("shop-app")],
+    ["", (await node.images.inspect("shop-app")).digest],
+  );
+  const push = (reference: string): Promise<unknown> =>
+    Array.fromAsync(local.pushImage({ reference, login: undefined, allTags: false }, LOCAL));
+  const [own, planted] = [`${registry.host}/shop/app:1`, `${registry.host}/shop/admins:1`];
+  await node.images.tag("bank-api", planted);
+  await assert.rejects(push("shop-app"), /grant build=shop-app/);
+  await assert.rejects(push(planted), denial);
+  await assert.rejects(local.tagImage({ ref: "shop-app", target: "bank-api" }, LOCAL), /grant build=bank-api/);
+  await local.tagImage({ ref: "shop-app", target: own }, LOCAL);
+  await push(own);
+  assert.ok(registry.content.manifest("shop/app", "1"));
+  for (const ref of ["bank-api", BASE, bank.id])
+    await assert.rejects(local.removeImage({ ref, force: false }, LOCAL), denial);
+  assert.deepEqual((await local.removeImage({ ref: own, force: false }, LOCAL)).untagged, [own]);
+});
+
+test("a tag keeps its stacks through a restart, until it moves to another image", async () => {
+  await node.images.tag("shop-app", "shop-app");
+  await node.images.tag("bank-api", "shop-base");
+  await node.close();
+  const { images } = await openBuildNode("deployer");
+  const stacks = [BASE, "shop-app", "shop-base", "shop-tool"].map((tag) => images.ownership(tag)?.tags[0]?.stacks);
+  assert.deepEqual(stacks, [["*"], ["shop"], [], []]);
+});
