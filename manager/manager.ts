@@ -365,7 +365,20 @@ export class Manager implements GroupManager {
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
-      runLeaderTerms({ ...deps, alerts: this.alerts, advertiseAddr, redis, clock, logger, random, strict }, stop),
+      runLeaderTerms(
+        {
+          ...deps,
+          verifyImage: this.#options.verifyImage,
+          alerts: this.alerts,
+          advertiseAddr,
+          redis,
+          clock,
+          logger,
+          random,
+          strict,
+        },
+        stop,
+      ),
     );
     group.spawn((stop) => announceAddress(this.#options, self, stop));
     group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));
