@@ -9,9 +9,12 @@ import { defined } from "../../../../../proto/base/assert.ts";
 import { ControlService } from "../../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { LocalService } from "../../../../../proto/gen/local.ts";
+import { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { invoke } from "../../../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../../../proto/rpc/methods.ts";
+import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { filtersQuery } from "../../../../support/api-client.ts";
 import { type Role, markedCluster } from "./marked-cluster.ts";
 import { markedDaemon } from "./marked-daemon.ts";
@@ -183,4 +186,23 @@ test("a viewer's diff names the hidden fields that changed", async () => {
 test("a viewer may not watch the kinds that are for admins", async () => {
   const watch = gate.control.watch({ kinds: ["webhook"], serviceId: "", includePresent: true }, as.viewer);
   await assert.rejects(Array.fromAsync(watch), /may not watch the kind webhook: it requires the admin role/);
+});
+
+test("a deployer cannot compare guesses with another stack's values", async () => {
+  const { id, spec } = await gate.control.getService(WEB, as.other);
+  const file = await gate.control.getFile({ kind: FileKind.CONFIG, ref: "shop_settings" }, as.other);
+  const config = { kind: FileKind.CONFIG, ref: "shop_settings", spec: file.file?.spec };
+  const version = file.file?.meta?.version ?? 0;
+  const own = spec && { ...spec, labels: { [STACK_LABEL]: "blog" } };
+  const stack = { ...StackSpec.create({ name: "blog" }), services: [{ spec: own, dependsOn: [], preDeploy: false }] };
+  const denial = { code: "PermissionDenied" };
+  for (const data of ["LEAK_config", "wrong"].map((guess) => Buffer.from(guess))) {
+    await assert.rejects(gate.control.updateFile({ ...config, version, data }, as.other), denial);
+    await assert.rejects(gate.control.setFile({ ...config, data }, as.other), denial);
+  }
+  await assert.rejects(gate.control.planService({ id, spec: own }, as.other), denial);
+  await assert.rejects(
+    Array.fromAsync(gate.control.deployStack(stackMessages(stack, { dryRun: true }), as.other)),
+    (error: Error) => !error.message.includes("LEAK_"),
+  );
 });
