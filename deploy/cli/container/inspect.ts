@@ -53,9 +53,7 @@ async function find(context: Context, ref: string, { size = false, type }: Inspe
     } catch (error) {
       // An invalid image reference may still name another kind of object.
       const isAbsent = isSwarmError(error, "NotFound") || (kind === "image" && isSwarmError(error, "InvalidArgument"));
-      // Viewers and deployers may inspect only the cluster's objects.
-      const isForAdmins = LOCAL_KINDS.includes(kind) && isSwarmError(error, "PermissionDenied");
-      if (type !== undefined || !(isAbsent || isForAdmins)) throw error;
+      if (type !== undefined || !isAbsent) throw error;
     }
   }
   throw new SwarmError("NotFound", `No such object: ${ref}`);
