@@ -124,6 +124,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Start a cluster that survives the loss of a manager", "tsswarm lab up --managers 3 --workers 2"],
   ],
   "lab exec": [["Run a command on a lab node", "tsswarm lab exec m1 -- tsswarm node ls"]],
+  audit: [
+    ["Show the last day's execs and denied requests", "tsswarm audit --since 24h"],
+    ["Show what was denied to one user", "tsswarm audit --filter user=ci --filter action=denied"],
+  ],
   build: [
     ["Build an image from the current directory", "tsswarm build -t app:1 ."],
     ["Build an image and push it to a registry", "tsswarm build --push -t registry.example/app:1 ."],

@@ -120,6 +120,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
+    name: "audit",
+    description: "Show who ran commands in containers, and which requests were denied",
+    load: async () => (await import("./system/audit.ts")).addAudit,
+  },
+  {
     name: "info",
     description: "Display information about this node and its cluster",
     load: async () => (await import("./system/info.ts")).addInfo,

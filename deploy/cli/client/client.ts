@@ -16,6 +16,8 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly system: () => Promise<SystemClient>;
   /** Opens a raw connection to Docker's API. */
   readonly dial: () => Promise<Hijacked>;
+  /** The client of another node, through this daemon. Absent if --node has already selected one. */
+  readonly onNode?: (ref: string) => DaemonClient;
   readonly isRemote: () => Promise<boolean>;
   /** Whether the caller is a viewer or deployer, whose attempts to use node-level objects are denied and audited. */
   readonly isLimitedUser: () => Promise<boolean>;

@@ -13,6 +13,7 @@ import type { DeployStackRequest } from "../../../proto/gen/stacks.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
 import { isPredefined, networkPruneFilters } from "../../../proto/model/network/filters.ts";
 import { UNTIL_UPDATED } from "../../../proto/model/service/working-spec.ts";
+import { denied, limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import {
   type KnownNetwork,
@@ -62,6 +63,7 @@ export async function createLocalNetwork(
   { auxiliary, spec }: { readonly spec: NetworkSpec; readonly auxiliary: KnownNetwork["auxiliary"] },
   context: CallContext,
 ): Promise<string> {
+  checkMayChangeLocal(context);
   checkNameIsFree(spec.name, await clusterNetworks(deps, context).catch(noneWithoutLeader));
   const network = await (await deps.components.localNetworks.catalog()).create({ spec, auxiliary }, context.signal);
   publish(deps, "create", network);
@@ -128,11 +130,17 @@ function checkNameIsFree(name: string, others: readonly KnownNetwork[]): void {
     throw new SwarmError("AlreadyExists", `network with name ${name} already exists`);
 }
 
+function checkMayChangeLocal(context: CallContext): void {
+  const user = limitedUser(context);
+  if (user !== undefined) throw denied(user, "may not change a node's local networks: that requires the admin role");
+}
+
 async function removeLocalNetwork(
   deps: NetworkServiceDeps,
   network: KnownNetwork,
-  { signal }: CallContext,
+  context: CallContext,
 ): Promise<void> {
+  checkMayChangeLocal(context);
   // A restarting container has no endpoint between two runs, and could never start again without the network.
   const restarting = deps.components.engine
     .list()
@@ -143,7 +151,7 @@ async function removeLocalNetwork(
       "PermissionDenied",
       `network ${network.spec.name} has active endpoints (name:"${restarting.name}")`,
     );
-  await (await deps.components.localNetworks.catalog()).remove(network.id, signal);
+  await (await deps.components.localNetworks.catalog()).remove(network.id, context.signal);
   publish(deps, "destroy", network);
 }
 

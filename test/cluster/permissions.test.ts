@@ -1,0 +1,102 @@
+// Calls every RPC and every route on a follower's cluster port with every role, and with no, an expired and a removed
+// credential. The lists below are what the roles are meant to have, so a change of the permission tables must be
+// repeated here.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { ROUTES } from "../../deploy/daemon/http/routes.ts";
+import { type TestUser, createTestUser } from "../support/users.ts";
+import { openTestLab } from "./support/test-lab.ts";
+import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
+
+const words = (text: string): string[] => text.split(/,\s+/);
+
+const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser, listNodes, getNode,
+  listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
+  getTask, why, stats, listFiles, getFile, watch, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
+  GET /networks, GET /networks/, GET /networks/{ref}, GET /secrets, GET /secrets/{ref}, GET /configs,
+  GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
+  GET /tasks/{ref}, POST /tsswarm/rpc`);
+const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
+  planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
+  exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
+  POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
+  DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},
+  GET /services/{ref}/logs, GET /tasks/{ref}/logs`);
+
+/** The node serves little after a shutdown, so that call is last. */
+const CALLS = [...Object.keys(ROUTES), ...RPCS.filter((name) => name !== "shutdown"), "shutdown"];
+/** Sends nothing until something changes. */
+const QUIET = "watch";
+
+const lab = await openTestLab({ name: "perms", managers: 2, workers: 0 });
+const port = await relayClusterPort(lab, "m2");
+const users = {
+  viewer: await createTestUser(lab.control, { name: "vera", role: "viewer" }),
+  deployer: await createTestUser(lab.control, { name: "ci", role: "deployer", stacks: ["shop"] }),
+  admin: await createTestUser(lab.control, { name: "ada", role: "admin" }),
+  removed: await createTestUser(lab.control, { name: "gone", role: "admin" }),
+  expired: await createTestUser(lab.control, { name: "old", role: "admin", lifetimeMs: 1_000 }),
+};
+
+function clientOf(t: TestContext, user: TestUser | undefined) {
+  const client = userClient(port, user?.file.tls ?? { ca: users.admin.identity.caPem });
+  t.after(() => client.close());
+  return client;
+}
+
+/** Returns the calls whose answer does not match. */
+async function walk(t: TestContext, user: TestUser | undefined, rejection: RegExp): Promise<string[]> {
+  const client = clientOf(t, user);
+  const others: string[] = [];
+  for (const name of CALLS) {
+    const answer = await client.call(name, AbortSignal.timeout(name === QUIET ? 2_000 : 30_000));
+    if (rejection.test(answer)) continue;
+    assert.doesNotMatch(answer, /^(Unauthenticated|ResourceExhausted)|was lost/, name);
+    others.push(name);
+  }
+  return others.sort();
+}
+
+/** A response to HEAD has no message. */
+const ROLE_DENIAL = /^PermissionDenied: (user \w+ \(\w+\) may not call .*: it requires the .* role$|403|Forbidden)/;
+
+test("without a credential, every call is rejected", async (t) => {
+  assert.deepEqual(await walk(t, undefined, /^Unauthenticated/), []);
+});
+
+test("with an expired credential, every call is rejected", async (t) => {
+  await setTimeout(Math.max(0, (users.expired.user.credentials[0]?.expiresAtMs ?? 0) - Date.now()));
+  assert.match(await clientOf(t, users.expired).call("version"), /the credential of user old has expired/);
+  assert.deepEqual(await walk(t, users.expired, /^Unauthenticated/), []);
+});
+
+test("a removed user's stream ends, and every call is rejected on old and new connections", async (t) => {
+  const client = clientOf(t, users.removed);
+  assert.equal(await client.call("version"), "ok");
+  assert.equal(await client.call("GET /version"), "ok");
+  await lab.run("user", "rm", "gone");
+  for (const answer of await Promise.all(["GET /version", ...RPCS].map((name) => client.call(name))))
+    assert.match(answer, /^(Unauthenticated|Unavailable: the connection .*was lost)/);
+  assert.deepEqual(await walk(t, users.removed, /^Unauthenticated/), []);
+});
+
+test("a viewer may make only the calls that read", async (t) => {
+  assert.deepEqual(await walk(t, users.viewer, ROLE_DENIAL), VIEWER.toSorted());
+});
+
+test("a deployer may also make the calls that deploy", async (t) => {
+  assert.deepEqual(await walk(t, users.deployer, ROLE_DENIAL), [...VIEWER, ...DEPLOYER].sort());
+});
+
+test("the other manager shows the denials, with the manager that took each call", async () => {
+  const format = "{{.Node}} {{.User}} {{.Action}} {{.Target}}";
+  const lines = (await lab.run("audit", "--filter", "user=vera", "--format", format)).split("\n");
+  assert.ok(lines.includes("m2 vera denied POST /containers/create"), lines.join("\n"));
+  assert.equal(await lab.run("--node", "m1", "audit", "--filter", "user=vera", "--format", format), "");
+});
+
+test("an admin may make every call", async (t) => {
+  assert.deepEqual(await walk(t, users.admin, ROLE_DENIAL), CALLS.toSorted());
+});
