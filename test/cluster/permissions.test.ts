@@ -23,7 +23,9 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},
-  GET /services/{ref}/logs, GET /tasks/{ref}/logs`);
+  GET /services/{ref}/logs, GET /tasks/{ref}/logs, listImages, inspectImage, tagImage, removeImage, pushImage,
+  checkLogin, GET /images/json, GET /images/{ref}/json, POST /images/{ref}/tag, DELETE /images/{ref},
+  POST /images/{ref}/push, POST /auth, GET /distribution/{ref}/json, POST /build, POST /grpc, POST /session`);
 
 /** The node serves little after a shutdown, so that call is last. */
 const CALLS = [...Object.keys(ROUTES), ...RPCS.filter((name) => name !== "shutdown"), "shutdown"];

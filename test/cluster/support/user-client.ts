@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as connectUnix } from "node:net";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { after } from "node:test";
 import { connect } from "node:tls";
 import { HttpTransport } from "../../../deploy/cli/client/http.ts";
@@ -50,12 +51,15 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
     return socket;
   };
   const link = new Link("the manager", dial, new AbortController().signal);
-  const session = reconnecting(link.peer, () => upgradeToRpc(new HttpTransport(link, link.signal), link.peer));
+  const session = reconnecting(link.peer, () => upgradeToRpc(link, 30_000));
   const client = createRemoteClient(SERVICE, session);
   const send = async (name: string, signal: AbortSignal): Promise<void> => {
     const method = SERVICE[name];
     if (method === undefined) {
-      (await new HttpTransport(link, signal).stream(name as never, { ref: "none" })).destroy();
+      const http = new HttpTransport(link, signal);
+      const response = await http.stream(name as never, { ref: "none" });
+      // Other responses are read to their end, so that the connection is reused.
+      if (name !== "GET /events") await buffer(response);
       return;
     }
     const empty = method.requestDeserialize(Buffer.alloc(0));
