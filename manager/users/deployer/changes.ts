@@ -5,14 +5,13 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { FileKindName } from "../../../proto/model/secrets/files.ts";
-import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { servicesReferencing } from "../../control/secrets/usage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkImages } from "../images/check.ts";
 import { checkLimitSettings } from "./limits.ts";
 import { NETWORK_RULES } from "./network-rules.ts";
-import { type Labelled, type Review, stackOf } from "./review.ts";
+import { type Labelled, type Review, stackLabelHint, stackOf } from "./review.ts";
 import { type Rules, type Scope, applyRules } from "./rules.ts";
 import { type SpecChange, isReduction } from "./service-change.ts";
 import { SERVICE_RULES, TASK_RULES } from "./service-rules.ts";
@@ -104,10 +103,7 @@ function checkIdentity(review: Review, { after, before }: Change<Labelled>): str
   if (after === undefined) return before && stackOf(before);
   const stack = stackOf(after);
   if (stack === undefined || !review.owns(after)) {
-    const example = review.user.spec.stacks[0] ?? "STACK";
-    review.reject(
-      `it needs the label of one of the user's stacks (${review.stacksText}): --label ${STACK_LABEL}=${example}`,
-    );
+    review.reject(`it needs ${stackLabelHint(review.user)}`);
     return undefined;
   }
   const isKept = before !== undefined && before.name === after.name && stackOf(before) === stack;

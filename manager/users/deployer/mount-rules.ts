@@ -57,7 +57,7 @@ export function checkMount(mount: Mount, scope: ServiceScope): void {
 /** For the labels of containers and volumes, which tools and nodes attribute to a stack. */
 export function checkStackLabel(labels: Readonly<Record<string, string>>, { review }: Scope): void {
   if (STACK_LABEL in labels && !review.owns({ labels }))
-    review.reject(`the label ${STACK_LABEL} must name one of the user's stacks (${review.stacksText})`);
+    review.reject(`the label ${STACK_LABEL} must name one of the user's stacks`);
 }
 
 /** The user's stack that a volume's name has as its prefix, preferring the one in the mount's labels. */

@@ -21,6 +21,11 @@ export function stackOf({ labels }: Pick<Labelled, "labels">): string | undefine
   return labels[STACK_LABEL];
 }
 
+/** Says how to put an object into one of the user's stacks. */
+export function stackLabelHint({ spec: { stacks } }: NormalizedUser): string {
+  return `the label of one of the user's stacks (${shortList(stacks, 5) || "none"}): --label ${STACK_LABEL}=${stacks[0] ?? "STACK"}`;
+}
+
 /** Reads the user again, because a request can outlast a change of their grants. */
 export function currentUser(view: ReadTx, user: NormalizedUser): NormalizedUser {
   const found = view.users.get(user.id);
@@ -96,10 +101,5 @@ export class Review {
     const fix =
       flags === "" ? "" : `\nan admin can allow this with \`tsswarm user update ${flags} ${this.user.spec.name}\``;
     throw denied(this.user, `may not ${action}:${lines.map((line) => `\n  ${line}`).join("")}${fix}`);
-  }
-
-  /** The user's stacks, for messages. */
-  get stacksText(): string {
-    return shortList(this.user.spec.stacks, 5) || "none";
   }
 }

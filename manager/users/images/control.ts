@@ -7,7 +7,7 @@ import { familiarReference, parseImageReference } from "../../../proto/model/ima
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { imageDenied } from "../../../proto/model/users/images.ts";
-import { requireStack } from "../../../proto/model/users/permissions.ts";
+import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
@@ -15,6 +15,7 @@ import type { ClusterControl } from "../../control/cluster-control.ts";
 import { type SendImageDeps, sendImage } from "../../control/images/send-image.ts";
 import { findService } from "../../control/services/services.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
+import { stackLabelHint } from "../deployer/review.ts";
 import { Admission, type AdmissionDeps } from "./admit.ts";
 
 /** `control` checks everything else, including that the user owns the service. */
@@ -31,7 +32,9 @@ export function admitImages(
     const { id = "", logins } = request;
     const spec = normalizeServiceSpec(request.spec);
     const before = id === "" ? undefined : findService(deps.store.view(), id).spec;
-    requireStack(user, (before ?? spec).labels[STACK_LABEL]);
+    if (before !== undefined) requireStack(user, before.labels[STACK_LABEL]);
+    else if (!ownsStack(user, spec.labels[STACK_LABEL]))
+      throw denied(user, `may not create service ${spec.name} without ${stackLabelHint(user)}`);
     const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal });
     return { ...request, spec: await admission.admit(spec, before) };
   };
