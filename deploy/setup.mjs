@@ -45,7 +45,16 @@ const PACKAGES = {
   images: RUN,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
-  vm: [...RUN, "qemu-system-x86", "qemu-system-arm", "mmdebstrap", "e2fsprogs", "kmod", ...POSTGRES_LIBRARIES],
+  vm: [
+    ...RUN,
+    "qemu-system-x86",
+    "qemu-system-arm",
+    "mmdebstrap",
+    "e2fsprogs",
+    "kmod",
+    "openssh-client",
+    ...POSTGRES_LIBRARIES,
+  ],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
 };
 

@@ -51,21 +51,27 @@ export async function systemDisk(name: SystemName = "debian-12"): Promise<System
   return system;
 }
 
-/** Creates a disk in `folder` with the packages from `npm run package`, or those in the directory $TSSWARM_VM_PACKAGES. */
-export async function programDisk(folder: string, architecture: System["architecture"] = "amd64"): Promise<string> {
-  const tree = join(folder, "program");
-  const disk = join(folder, "program.disk");
+/** Fills `dir` with the packages from `npm run package`, or with those in the directory $TSSWARM_VM_PACKAGES. */
+export async function writePackages(dir: string, architecture: System["architecture"] = "amd64"): Promise<void> {
   const given = process.env["TSSWARM_VM_PACKAGES"];
-  if (given === undefined)
+  if (given !== undefined) cpSync(given, dir, { recursive: true });
+  else
     await must([
       process.execPath,
       join(ROOT, "deploy/packaging/package/main.ts"),
       "--arch",
       architecture,
       "--out",
-      tree,
+      dir,
     ]);
-  await must(["mke2fs", "-q", "-t", "ext4", "-d", given ?? tree, disk, "256M"]);
+}
+
+/** Creates a disk with the packages in `folder`. */
+export async function programDisk(folder: string, architecture: System["architecture"] = "amd64"): Promise<string> {
+  const tree = join(folder, "program");
+  const disk = join(folder, "program.disk");
+  await writePackages(tree, architecture);
+  await must(["mke2fs", "-q", "-t", "ext4", "-d", tree, disk, "256M"]);
   rmSync(tree, { recursive: true, force: true });
   return disk;
 }
@@ -74,7 +80,7 @@ export async function copyDisk({ from, to }: { readonly from: string; readonly t
   await must(["cp", "--sparse=always", from, to]);
 }
 
-async function must(words: readonly string[]): Promise<Ran> {
+export async function must(words: readonly string[]): Promise<Ran> {
   const ran = await runProgram(words, { timeoutMs: BUILD_MS_MAX });
   if (ran.code !== 0) throw new Error(`${words[0] ?? ""} failed:\n${ran.stdout}${ran.stderr}`);
   return ran;

@@ -14,9 +14,12 @@ import type { SystemName } from "./systems.ts";
 
 export const INSTALL = "/root/tsswarm-*/install.sh";
 const MOUNT_PACKAGES = "mountpoint -q /mnt || mount /dev/vdb /mnt";
+const CLOCK_SAMPLES = 4;
 const IN_SWARM = "tsswarm info | grep -q 'Swarm: *active'";
 
 export interface Pair {
+  /** A temporary directory that is removed with the machines. */
+  readonly folder: string;
   readonly net: Wire;
   readonly first: Machine;
   readonly second: Machine;
@@ -24,7 +27,10 @@ export interface Pair {
 }
 
 /** Call it at the top of a test file. The machines run Debian, without tsswarm. */
-export async function bootMachines(name: SystemName, count: number): Promise<{ net: Wire; machines: Machine[] }> {
+export async function bootMachines(
+  name: SystemName,
+  count: number,
+): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
   const opened: { close(): Promise<void> }[] = [];
   const close = async (): Promise<void> => {
@@ -45,14 +51,27 @@ export async function bootMachines(name: SystemName, count: number): Promise<{ n
     opened.push(machine);
   }
   await Promise.all(machines.map((machine) => machine.powerOn()));
-  return { net, machines };
+  return { folder, net, machines };
 }
 
 export async function bootPair(name: SystemName = "debian-12"): Promise<Pair> {
-  const { net, machines } = await bootMachines(name, 2);
+  const { folder, net, machines } = await bootMachines(name, 2);
   const [first, second] = machines;
   assert.ok(first !== undefined && second !== undefined);
-  return { net, first, second, both: (work) => Promise.all(machines.map(work)) };
+  return { folder, net, first, second, both: (work) => Promise.all(machines.map(work)) };
+}
+
+/** Each machine reads its clock at boot only to the second, which `network doctor` reports. */
+export async function synchronizeClocks({ first, second }: Pair): Promise<void> {
+  const aheadMs = async (machine: Machine): Promise<number> => {
+    const samples: number[] = [];
+    for (let count = 0; count < CLOCK_SAMPLES; count++)
+      samples.push(Number(await machine.must("date +%s%3N")) - Date.now());
+    // The fastest response is the most accurate.
+    return Math.max(...samples);
+  };
+  const differenceMs = (await aheadMs(first)) - (await aheadMs(second));
+  await second.must(`date -s '${differenceMs / 1000} seconds'`);
 }
 
 /** Installs tsswarm from its archive, and returns what the installer printed. */

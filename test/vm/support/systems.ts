@@ -14,6 +14,11 @@ export interface Recipe {
 
 export const RECIPES = {
   "debian-12": { suite: "bookworm", architecture: "amd64", packages: ["linux-image-cloud-amd64"] },
+  "debian-12-sshd": {
+    suite: "bookworm",
+    architecture: "amd64",
+    packages: ["linux-image-cloud-amd64", "openssh-server", "sudo"],
+  },
   "debian-13": {
     suite: "trixie",
     architecture: "amd64",
