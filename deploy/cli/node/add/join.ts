@@ -41,7 +41,9 @@ async function revoke(context: Context, id: string): Promise<void> {
   try {
     await withDeadline({ clock: systemClock, ms: REVOKE_MS, what: "the request" }, async (signal) => {
       const control = await abortable(context.control(), signal);
-      await control.revokeJoinToken({ ref: id }, { signal });
+      const request = (): Promise<unknown> => control.revokeJoinToken({ ref: id }, { signal });
+      // Whatever stopped the command may also have closed the connection to the manager. A second call reconnects.
+      await request().catch(request);
     });
   } catch (error) {
     warn(

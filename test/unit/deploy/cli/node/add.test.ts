@@ -56,7 +56,9 @@ function stage(t: TestContext): Stage {
       },
       revokeJoinToken: ({ ref }, { signal }) => {
         signal.throwIfAborted();
-        if (fault("revoke")) return Promise.reject(new SwarmError("Unavailable", "no leader"));
+        const isLost = fault("revoke") || fault("revoke-once");
+        host.remove("fault/revoke-once");
+        if (isLost) return Promise.reject(new SwarmError("Unavailable", "the connection was lost"));
         cluster.revoked.push(ref);
         return Promise.resolve({ id: ref });
       },
@@ -295,11 +297,21 @@ test("node add waits for dpkg's lock, and only warns about other nodes' network 
   assert.match(err, /^WARNING: node w2 is down$/m);
 });
 
-test("a token that cannot be revoked is named by its ID", async (t) => {
-  const { add, host } = stage(t);
+test("revocation survives a lost connection, and a token that cannot be revoked is named by its ID", async (t) => {
+  const { add, cluster, host } = stage(t);
   host.write("fault/join");
+  host.write("fault/revoke-once");
+  await add(["h", "--package", host.deb()]);
+  assert.deepEqual(cluster.revoked, ["token1"]);
   host.write("fault/revoke");
-  assert.match((await add(["h", "--package", host.deb()])).err, /run "tsswarm swarm token revoke token1"/);
+  assert.match((await add(["h", "--package", host.deb()])).err, /run "tsswarm swarm token revoke token2"/);
+});
+
+test("a host that looks like an ssh option or has a password is rejected without being repeated", async (t) => {
+  const { add, host } = stage(t);
+  for (const destination of ["ssh://-v", "root:secret@h", "a b", "tcp://h:22"])
+    assert.match((await add([destination])).err, /^invalid host: use /);
+  assert.equal(host.has("ssh-arguments"), false);
 });
 
 test("a missing ssh is reported", async (t) => {
