@@ -46,14 +46,15 @@ test("a worker records the admin who reached it, and a viewer cannot reach it", 
   assert.match((await as("ann", "--node w1 swarm leave")).stderr, /run it on the node itself/);
 });
 
-test("an admin gets the response to their own rotation, and their stream to a worker ends", async () => {
+test("an admin gets the response to their own demotion, and their stream to a worker ends", async () => {
   const { ended } = await attached("ann");
-  const rotated = await as("ann", "user rotate ann");
-  const rotatedMs = performance.now();
-  assert.match(rotated.stdout, /PRIVATE KEY/, rotated.stderr);
+  const demoted = await as("ann", "user update --role viewer ann");
+  const demotedMs = performance.now();
+  assert.equal(demoted.code, 0, demoted.stderr);
   assert.notEqual((await ended).code, 0);
-  assert.ok(performance.now() - rotatedMs < 2_000);
-  assert.match((await as("ann", "node ls")).stderr, /this credential was rotated/);
+  assert.ok(performance.now() - demotedMs < 2_000);
+  await lab.run("user", "rm", "ann");
+  assert.match((await as("ann", "node ls")).stderr, /user was removed/);
 });
 
 test("a manager that is cut off closes its users' connections", async () => {

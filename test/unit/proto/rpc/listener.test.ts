@@ -136,3 +136,18 @@ test("a suspended CLI, as behind a stopped terminal, keeps its connection", asyn
     await rm(dir, { recursive: true });
   }
 });
+
+test("when many sources fill the listener, the busiest loses a connection, not the oldest", async () => {
+  await serving(async ({ port }) => {
+    const open = async (source: number): Promise<Socket> => {
+      const socket = connect({ port, host: "127.0.0.1", localAddress: `127.0.0.${source}` });
+      await new Promise((resolve) => socket.once("connect", resolve).on("error", resolve).resume());
+      return socket;
+    };
+    const first = await open(1);
+    const others: Socket[] = [];
+    for (let count = 0; count < 1_030; count++) others.push(await open(2 + (count % 10)));
+    await spinUntil(() => others.filter((socket) => socket.destroyed).length === 7);
+    assert.equal(first.destroyed, false);
+  });
+});
