@@ -29,7 +29,9 @@ export function contextFor(
   if (target.node !== undefined) return context;
   if (NO_FAILOVER.test(command)) return { ...context, endpoints: context.endpoints.slice(0, 1) };
   if (!NAMED_NODE.test(command)) return context;
-  const advice = "name the node with --node or --host, or use --context default for this host";
+  // Only a node that stays in the cluster can be reached through it.
+  const flags = command === "system shutdown" ? "--node or --host" : "--host ssh://root@NODE";
+  const advice = `name the node with ${flags}, or use --context default for this host`;
   if (context.endpoints.length > 1)
     throw new SwarmError(
       "FailedPrecondition",

@@ -120,8 +120,9 @@ test("commands that affect one node never reach a node that the user did not exp
   const [first, second] = [await serveManager(t, { role: "active/worker" }), await serveManager(t, named("m2"))];
   const both = withData([first.url, second.url]);
   const attempt = async (target: typeof both, command: string) => (await clientFor(t, target, command)).version();
-  for (const command of ["swarm leave", "system shutdown", "system restore"])
-    await assert.rejects(attempt(both, command), /name the node with --node/);
+  for (const command of ["swarm leave", "system restore"])
+    await assert.rejects(attempt(both, command), /name the node with --host ssh:/);
+  await assert.rejects(attempt(both, "system shutdown"), /name the node with --node/);
   for (const command of ["volume prune", "rm"]) await assert.rejects(attempt(both, command), /not a manager/);
   await assert.rejects(clientFor(t, both, "doctor"), /only the host that it runs on/);
 
