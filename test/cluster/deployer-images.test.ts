@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
 import type { Ran } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
@@ -16,8 +17,8 @@ const LOGIN = ["-u", "anna", "--password-stdin", registry.host];
 
 /** Runs on the worker, with a credential store of its own. */
 function ci(words: readonly string[], input?: string): Promise<Ran> {
-  const env = { TSSWARM_HOST: "", TSSWARM_CONTEXT_DATA, DOCKER_CONFIG: `${lab.scratch}/ci` };
-  return lab.tsswarm("w1", words, { env, input });
+  const env = { TSSWARM_CONTEXT_DATA, DOCKER_CONFIG: `${lab.scratch}/ci` };
+  return lab.on("w1", ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, ...words], { env, input });
 }
 
 function deploy(service: object, ...flags: string[]): Promise<Ran> {
