@@ -36,6 +36,7 @@ export function readMount(given: Fields): Mount {
     volumeDriver: volume.object("DriverConfig").string("Name"),
     volumeOptions: volume.object("DriverConfig").stringMap("Options"),
     volumeSubpath: volume.string("Subpath"),
+    volumeStack: undefined,
     image: type === IMAGE || subpath !== "" ? MountedImage.create({ subpath }) : undefined,
   };
 }

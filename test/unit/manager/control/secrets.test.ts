@@ -11,9 +11,11 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { UpdateUserRequest, UserSpec } from "../../../../proto/gen/users.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
 import { memoryStore, webSpec } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
+import { newUserKey } from "../../../support/users.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
@@ -72,6 +74,17 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   createJoinToken: { role: 0, lifetimeMs: 60_000, usesMax: 1, labels: {} },
   listJoinTokens: {},
   revokeJoinToken: { ref: "joinToken" },
+  createUser: {
+    spec: UserSpec.create({ name: "ann" }),
+    credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 },
+  },
+  listUsers: {},
+  getUser: { ref: "user" },
+  getCurrentUser: {},
+  updateUser: UpdateUserRequest.create({ ref: "user", version: 1, spec: { name: "ann" } }),
+  rotateUser: { ref: "user", graceMs: 0, credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 } },
+  removeUser: { ref: "other" },
+  dialNode: (async function* () {})(),
   listClusterVolumes: { filters: [], sizes: false },
   useVolume: { name: "data", nodeRef: "node", serviceRef: "", force: false },
   forgetVolume: { name: "data", nodeRef: "", dryRun: false },
@@ -157,6 +170,7 @@ for (const caller of [OPERATOR, WORKER]) {
     assert.ok(hidden.length > 0);
     const stop = new AbortController();
     const calls = Object.keys(REQUESTS) as (keyof ClusterControl)[];
+    assert.deepEqual(calls.toSorted(), Object.keys(control).sort());
     // Start the watch first, so that it sees the effects of all other calls.
     const answers = [...new Set(["watch" as const, ...calls])].map(async (name) => {
       const call = control[name] as (request: unknown, context: unknown) => Promise<unknown> | AsyncIterable<unknown>;
@@ -172,7 +186,11 @@ for (const caller of [OPERATOR, WORKER]) {
     stop.abort();
     const texts = await Promise.all(answers);
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
-    for (const kind of KIND_NAMES) assert.ok(watched.includes(`"id":"${kind}"`), `${kind} is watched`);
+    assert.deepEqual(
+      KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
+      ["userCa"],
+      "the kinds that are not watched",
+    );
     for (const { name, text } of texts)
       for (const mark of hidden) assert.ok(!text.includes(mark.text), `${name} does not say ${mark.path}`);
     for (const mark of KIND_NAMES.flatMap(marks))

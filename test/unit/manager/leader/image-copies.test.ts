@@ -12,7 +12,7 @@ import { neededAmong } from "../../../../manager/store/image-needs.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
-import { type InventoryImage, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import { type InventoryImage, InventoryTag, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
@@ -269,7 +269,7 @@ test("managers learn each other's tags, and workers are excluded", async (t) => 
   const leader = new Leader(t);
   await leader.add("m1", "m2", "w1");
   const { findTag, tell } = leader.sources.handlers;
-  const tag = { tag: "web:1", digest: OLD, isLocal: true, createdAtMs: 0, os: "linux", architecture: "amd64" };
+  const tag = InventoryTag.create({ tag: "web:1", digest: OLD, isLocal: true, os: "linux", architecture: "amd64" });
   const report = (nodeId: string, tags: readonly (typeof tag)[]): Promise<unknown> =>
     tell({ ...TellImagesRequest.create({ complete: true }), inventory: { images: [], tags } }, as(nodeId));
   const digests = async (asker: string): Promise<readonly unknown[]> =>
