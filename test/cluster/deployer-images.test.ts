@@ -37,8 +37,9 @@ test("stack deploy --build runs the build on every node, and an admin's build is
   assertOk(await deploy({ build: "app", deploy: { mode: "global" } }, "--build"));
   await lab.untilRunning("shop_web", 2);
   assertOk(await ci(["stack", "wait", "shop"]));
-  await lab.run("build", "-t", "bank-api", `${lab.scratch}/app`);
-  assert.match((await deploy({ image: "bank-api" })).stderr, /without the grant image=bank-api/);
+  const image = `${registry.host}/bank-api`;
+  await lab.run("build", "-t", image, `${lab.scratch}/app`);
+  assert.match((await deploy({ image })).stderr, /without the grant image=\S+bank-api/);
 });
 
 test("the cluster's and the host's credentials need a grant, and the deployer's own need none", async () => {
