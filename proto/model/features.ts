@@ -57,7 +57,12 @@ export const REGISTRY_CREDENTIALS: Feature = {
 export const SERVICE_CREDENTIALS: Feature = {
   level: 3,
   what: "storing registry credentials per service",
-  fields: ["RegistryCredential.serviceId", "RegistryCredential.deploymentId", "RegistryCredential.state"],
+  fields: [
+    "RegistryCredential.serviceId",
+    "RegistryCredential.deploymentId",
+    "RegistryCredential.state",
+    "RegistryCredential.fromDeployer",
+  ],
   otherwise: "refuse",
 };
 

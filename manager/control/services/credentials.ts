@@ -18,6 +18,8 @@ import {
   type NormalizedService,
   normalizeRegistryCredential,
 } from "../../../proto/model/objects.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { REGISTRIES_MAX, checkCredentials } from "../images/registry-credentials.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -32,6 +34,7 @@ const OTHERS_KEPT = 1;
 export function checkedCredentials(
   logins: readonly RegistryLogin[],
   random: Random,
+  context: CallContext,
 ): readonly NormalizedRegistryCredential[] {
   if (logins.length > REGISTRIES_MAX)
     throw fieldError("logins", `a request may have credentials for at most ${REGISTRIES_MAX} registries`);
@@ -42,6 +45,7 @@ export function checkedCredentials(
     normalizeRegistryCredential({
       ...RegistryCredential.create({ id: newId(random), state: CredentialState.PENDING }),
       spec,
+      fromDeployer: limitedUser(context) !== undefined,
     }),
   );
 }

@@ -70,7 +70,7 @@ export async function createService(
     before: undefined,
     store: deps.store,
   });
-  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random);
+  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {

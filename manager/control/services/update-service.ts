@@ -54,7 +54,7 @@ export async function updateService(
   const requested = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
   checkCanary(request);
   if (requested === undefined) checkImageVolumes(request.imageVolumes);
-  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random);
+  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
   const { id } = findService(deps.store.view(), request.id);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {

@@ -61,7 +61,7 @@ export async function* deployStack(
   const real = deps.store.view();
   checkName({ path: "stack name", value: stack.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
-  const logins = checkedCredentials(options.logins?.logins ?? [], deps.random);
+  const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...info, noRollback });
   const draft = new Draft({ real, store: deps.store, deployment, clock: deps.clock, signal: context.signal });

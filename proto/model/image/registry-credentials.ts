@@ -15,13 +15,18 @@ export function hasSucceeded({ state }: NormalizedRegistryCredential): boolean {
   return state === CredentialState.SUCCEEDED || state === CredentialState.WITHDRAWN;
 }
 
-/** Of one registry's credentials, returns those of the latest successful deploy. */
+/** Of one registry's credentials, returns those of the latest successful deploy that was not a deployer's. */
 export function fallbackCredential(
   credentials: readonly NormalizedRegistryCredential[],
 ): NormalizedRegistryCredential | undefined {
   let latest: NormalizedRegistryCredential | undefined;
   for (const each of credentials)
-    if (each.state === CredentialState.SUCCEEDED && (latest === undefined || isLater(each, latest))) latest = each;
+    if (
+      each.state === CredentialState.SUCCEEDED &&
+      !each.fromDeployer &&
+      (latest === undefined || isLater(each, latest))
+    )
+      latest = each;
   return latest;
 }
 

@@ -9,10 +9,12 @@ import { diffSubject } from "../../../../manager/history/query/diff-fields.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { NodeRole, RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { User, UserRole } from "../../../../proto/gen/users.ts";
 import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
 import { webSpec } from "../../../support/cluster-state.ts";
@@ -135,6 +137,20 @@ test("a deploy that succeeds with wrong credentials keeps the earlier ones as fa
     ["c", "b", "a"],
     ["c", "b"],
   ]);
+});
+
+test("a deployer's credentials serve their own service, and do not displace the fallback", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "root");
+  cluster.wait();
+  const user = normalizeUser(User.create({ spec: { name: "ci", role: UserRole.DEPLOYER } }));
+  const context = { ...LOCAL, caller: { kind: "user", name: "ci", keyHash: "", addr: "" } } as const;
+  await cluster.control.createService(
+    { spec: specOf("api"), logins: { logins: [loginOf("ci")] } },
+    { ...context, user },
+  );
+  cluster.wait();
+  assert.deepEqual([cluster.order("api"), cluster.order()], [["ci", "root"], ["root"]]);
 });
 
 test("the credentials of an unfinished deploy rank after the next ones, and do not become a fallback", async () => {
