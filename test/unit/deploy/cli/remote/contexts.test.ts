@@ -1,9 +1,11 @@
 // `tsswarm context`, and the order in which flags, variables and the saved context apply.
 
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { parseContext } from "../../../../../deploy/cli/contexts/parse.ts";
 import { select } from "../../../../../deploy/cli/contexts/selection.ts";
 import { runCommand } from "../../../../support/run-command.ts";
@@ -107,4 +109,15 @@ test("flags win over TSSWARM_HOST, TSSWARM_CONTEXT, TSSWARM_CONTEXT_DATA and the
   assert.throws(() => select({ env, node: "" }), /--node is empty/);
   for (const name of ["TSSWARM_HOST", "TSSWARM_CONTEXT", "TSSWARM_CONTEXT_DATA"])
     assert.throws(() => select({ env: { ...saved, [name]: "" } }), new RegExp(`${name} is empty`));
+});
+
+test("the docker command of the tsswarm-docker package never uses a context", async (t) => {
+  const dir = scratch(t);
+  writeFileSync(join(dir, "tsswarm"), '#!/bin/sh\necho "$TSSWARM_CONTEXT $*"\n', { mode: 0o755 });
+  const script = fileURLToPath(new URL("../../../../../deploy/packaging/package/docker/docker.sh", import.meta.url));
+  const env = { PATH: `${dir}:/usr/bin:/bin`, HOME: dir, TSSWARM_CONTEXT: "prod" };
+  const docker = (line: string) => spawnSync("sh", [script, ...line.split(" ")], { env, encoding: "utf8" });
+  assert.equal(docker("ps").stdout, "default ps\n");
+  for (const line of ["context use prod", "--context prod ps", "-c prod ps"])
+    assert.match(docker(line).stderr, /cannot use contexts/);
 });
