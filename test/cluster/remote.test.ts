@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { collectPages } from "../../proto/rpc/pages.ts";
 import type { Ran, RunOptions } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -54,7 +55,7 @@ test("--node reaches another node's containers, from the local socket and throug
   assert.equal(await lab.run("--node", "m2", "info", "-f", "{{.Name}}"), "m2\n");
 });
 
-test("a deployer builds, deploys and execs with nothing but a variable, and no call is denied", async () => {
+test("a deployer builds, deploys and execs with nothing but a variable, and needs no call for admins", async (t) => {
   const context = await lab.run("user", "create", "ci", "--role", "deployer", "--stack", "app");
   const ci = (...words: string[]): Promise<Ran> =>
     lab.on("m3", ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...words], {
@@ -66,8 +67,13 @@ test("a deployer builds, deploys and execs with nothing but a variable, and no c
   assert.equal((await ci("exec", "app_web.1", "cat", "/note")).stdout, ssh);
   assert.equal((await ci("inspect", "-f", "{{.Spec.Name}}", "app_web")).stdout, "app_web\n");
   assert.match((await ci("ps")).stderr, /requires the admin role/);
-  const denials = (await lab.run("system", "audit")).split("\n").filter((line) => /may not/.test(line));
-  assert.equal(denials.length, 1, denials.join("\n"));
+  const all = { sinceMs: 0, untilMs: 0, filters: [] };
+  const logs = await Promise.all(["m1", "m2", "m3"].map((node) => collectPages(lab.local(node).readAudit(all, t))));
+  const denied = logs.flatMap(({ entries }) => entries).filter(({ action }) => action === "denied");
+  assert.deepEqual(
+    denied.map(({ target }) => target),
+    ["GET /containers/json"],
+  );
 });
 
 test("a user's context learns the other managers and fails over to them", async () => {
