@@ -2,6 +2,7 @@
 
 import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node:http2";
 import type { Duplex } from "node:stream";
+import type { Clock } from "../base/clock.ts";
 import { errorText } from "../base/errors.ts";
 import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decodeFrames, messageStream, singleMessage } from "./messages.ts";
 import { type Metadata, headersOf } from "./metadata.ts";
@@ -51,13 +52,17 @@ export class GrpcClient {
   }
 
   /** Closes the connection if the peer stops answering. It counts pings, not time, because this process may be suspended. */
-  keepAlive(): void {
+  keepAlive(clock: Clock): void {
+    const session = this.#session;
     let unanswered = 0;
-    const timer = setInterval(() => {
-      if (unanswered++ >= MISSED_PINGS_MAX) this.#session.destroy(new Error("it stopped responding"));
-      else if (!this.#session.destroyed) this.#session.ping((error) => (unanswered = error === null ? 0 : unanswered));
-    }, PING_MS).unref();
-    void this.closed.then(() => clearInterval(timer));
+    const ping = (): void => {
+      if (session.destroyed) return;
+      cancel = clock.after(PING_MS, ping);
+      if (unanswered++ >= MISSED_PINGS_MAX) session.destroy(new Error("it stopped responding"));
+      else session.ping((error) => (unanswered = error === null ? 0 : unanswered));
+    };
+    let cancel = clock.after(PING_MS, ping);
+    void this.closed.then(() => cancel());
   }
 
   unary<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): Promise<B> {

@@ -13,6 +13,9 @@ import { checkNotExpired, describeTlsError, tlsDial } from "./tls.ts";
 /** How long an endpoint may be silent before the next one is tried too. */
 const HEAD_START_MS = 2_000;
 const PING_MS = 15_000;
+/** Managers answer 503 until they have elected a leader. */
+const ELECTION_MS = 15_000;
+const RETRY_MS = 500;
 
 export interface Chosen {
   readonly link: Link;
@@ -22,12 +25,33 @@ export interface Chosen {
   readonly skipped?: string | undefined;
 }
 
-/** Prefers earlier endpoints. Throws if none is usable. */
+/** Prefers earlier endpoints, and waits for an election. Throws if none is usable. */
 export async function chooseEndpoint(context: Candidates, options: SshOptions, signal: AbortSignal): Promise<Chosen> {
+  const untilMs = systemClock.monotonicMs() + ELECTION_MS;
+  for (;;) {
+    const failures: unknown[] = [];
+    const chosen = await tryEach(context, { ...options, failures }, signal);
+    if (chosen !== undefined) return chosen;
+    const mayRecover = failures.some((error) => isSwarmError(error) && isTemporary(error.cause));
+    if (!mayRecover || systemClock.monotonicMs() >= untilMs) throw combined(failures);
+    await systemClock.sleep(RETRY_MS, signal);
+  }
+}
+
+/** Whether the daemon answered that it cannot serve requests at the moment. */
+export function isTemporary(error: unknown): boolean {
+  return isSwarmError(error) && error.details["status"] === "503";
+}
+
+/** Stores each endpoint's error in `failures`. */
+async function tryEach(
+  context: Candidates,
+  { failures, ...options }: SshOptions & { readonly failures: unknown[] },
+  signal: AbortSignal,
+): Promise<Chosen | undefined> {
   const endpoints = context.endpoints.map(parseEndpoint);
   if (context.tls !== undefined) checkNotExpired(context.tls);
   const links: Link[] = [];
-  const failures: unknown[] = [];
   const pending = new Set<Promise<Chosen | undefined>>();
   let chosen: Chosen | undefined;
   try {
@@ -44,8 +68,7 @@ export async function chooseEndpoint(context: Candidates, options: SshOptions, s
     }
     while (chosen === undefined && pending.size > 0) chosen = await firstOf(pending, undefined);
     signal.throwIfAborted();
-    if (chosen === undefined) throw combined(failures);
-    if (chosen.link === links[0]) return chosen;
+    if (chosen === undefined || chosen.link === links[0]) return chosen;
     return { ...chosen, skipped: errorText(failures[0] ?? `${links[0]?.peer ?? ""} does not respond`) };
   } finally {
     for (const link of links) if (link !== chosen?.link) link.close();

@@ -9,7 +9,7 @@ import { HttpTransport } from "../http.ts";
 import { openHttpTransport } from "../open-http.ts";
 import type { Transports } from "../transports.ts";
 import { type Candidates, contextFor } from "./commands.ts";
-import { type Chosen, chooseEndpoint } from "./failover.ts";
+import { type Chosen, chooseEndpoint, isTemporary } from "./failover.ts";
 import { Link, closeOnAbort } from "./link.ts";
 import { refreshManagers } from "./refresh.ts";
 import type { Connect } from "./rpc.ts";
@@ -53,7 +53,7 @@ export function openRemote(options: RemoteOptions): Transports | string {
     const used = controlLink;
     const to = await used();
     return session(to).catch(async (error: unknown) => {
-      const isGone = isSwarmError(error, "Unavailable", "DeadlineExceeded") || isOverloaded(error);
+      const isGone = isSwarmError(error, "Unavailable", "DeadlineExceeded") || isTemporary(error);
       if (!isGone || context.endpoints.length === 1) throw error;
       if (controlLink === used) controlLink = shared(() => openLink(context, options));
       return session(await controlLink());
@@ -99,10 +99,6 @@ async function openManager(context: Candidates, options: RemoteOptions): Promise
     // The command works without it, for example in a read-only home directory, and the next command tries again.
     await refreshManagers(chosen.link, { env, name: selection.name, cert: context.tls?.cert }).catch(() => undefined);
   return chosen;
-}
-
-function isOverloaded(error: unknown): boolean {
-  return isSwarmError(error) && error.details["status"] === "503";
 }
 
 /** Calls `open` once, or again after it has failed. */

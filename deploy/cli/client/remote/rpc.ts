@@ -28,7 +28,7 @@ export function reconnecting(peer: string, upgrade: () => Promise<Duplex>): Conn
   let session: Promise<GrpcClient> | undefined;
   const open = async (): Promise<GrpcClient> => {
     const client = new GrpcClient(await upgrade(), { broken: lost, failureOf });
-    client.keepAlive();
+    client.keepAlive(systemClock);
     void client.closed.then(() => (session = undefined));
     return client;
   };

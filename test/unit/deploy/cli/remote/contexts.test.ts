@@ -111,7 +111,7 @@ test("flags win over TSSWARM_HOST, TSSWARM_CONTEXT, TSSWARM_CONTEXT_DATA and the
     assert.throws(() => select({ env: { ...saved, [name]: "" } }), new RegExp(`${name} is empty`));
 });
 
-test("the docker command of the tsswarm-docker package never uses a context", async (t) => {
+test("the docker command of the tsswarm-docker package never uses a context", (t) => {
   const dir = scratch(t);
   writeFileSync(join(dir, "tsswarm"), '#!/bin/sh\necho "$TSSWARM_CONTEXT $*"\n', { mode: 0o755 });
   const script = fileURLToPath(new URL("../../../../../deploy/packaging/package/docker/docker.sh", import.meta.url));

@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { readContext, useContext, writeContext } from "../../../../../deploy/cli/contexts/store.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
 import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { ImageProgress, ImageUpload, VersionResponse } from "../../../../../proto/gen/local.ts";
+import { ManualClock } from "../../../../support/manual-clock.ts";
 import { OTHER_ROOT, TLS, clientFor, credentials, scratch, serveManager, withData } from "./fixtures.ts";
 
 const named = (name: string) => ({
@@ -26,8 +29,15 @@ test("managers that are down, unavailable, demoted or silent are skipped, with a
   assert.equal(await version(), "good");
   assert.match(warnings.join(), new RegExp(`^WARNING: using ${urls[4]}.*${urls[0]}: connection refused$`));
   assert.equal(managers[4]?.sockets.size, 1, "the probe's connection is reused");
-  const none = await clientFor(t, withData(urls.slice(0, 3)));
-  await assert.rejects(none.version(), /no manager is available:\n.*refused\n.*status 503\n.*not a manager$/);
+  const none = await clientFor(t, withData([urls[0], urls[2]]));
+  await assert.rejects(none.version(), /no manager is available:\n.*refused\n.*not a manager$/);
+});
+
+test("a command waits for an election", async (t) => {
+  const setup = { ...named("m1"), status: 503 };
+  const { url } = await serveManager(t, setup);
+  setTimeout(() => (setup.status = 200), 300);
+  assert.equal(await (await clientFor(t, withData([url]))).version(), "m1");
 });
 
 test("a lost write is not repeated; later cluster calls move on, and node-level calls do not", async (t) => {
@@ -133,4 +143,12 @@ test("commands that affect one node never reach a node that the user did not exp
   assert.equal(await attempt({ env, context: "box" }, "swarm leave"), "m2");
   assert.equal(await (await clientFor(t, { env }, "info")).client.isRemote(), true);
   assert.equal(await (await clientFor(t, { env }, "system dial-stdio")).client.isRemote(), false);
+});
+
+test("a connection whose peer answers no pings is closed", async () => {
+  const clock = new ManualClock();
+  const client = new GrpcClient(new Duplex({ read: () => undefined, write: (_piece, _encoding, done) => done() }));
+  client.keepAlive(clock);
+  for (let tick = 0; tick < 4; tick++) await clock.advance(5_000);
+  await client.closed;
 });

@@ -46,10 +46,11 @@ export interface ManagerSetup {
 }
 
 export async function serveManager(t: TestContext, setup: ManagerSetup = {}) {
-  const { names = ["tsswarm-manager"], role = "active/manager", rpc, status = 200 } = setup;
+  const { names = ["tsswarm-manager"], role = "active/manager", rpc } = setup;
   const { caPem: ca, certPem: cert, keyPem: key } = await authority.issueServer(ROOT, names);
   const sockets = new Set<Socket>();
   const server = createServer({ ca, cert, key, requestCert: true }, (_request, response) => {
+    const { status = 200 } = setup;
     const RemoteManagers = setup.managers?.().map((url) => ({ Addr: url.replace("tcp://", "") }));
     const body = JSON.stringify({ message: `status ${status}`, Swarm: { RemoteManagers } });
     if (setup.isSilent !== true) response.writeHead(status, { Swarm: role }).end(body);
