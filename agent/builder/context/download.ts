@@ -100,7 +100,6 @@ async function follow(transport: Transport, first: URL, signal: AbortSignal): Pr
     const next = URL.parse(location, url.href);
     if (next === null || !/^https?:$/.test(next.protocol))
       throw invalid("redirected to a URL that is not http or https");
-    if (url.protocol === "https:" && next.protocol === "http:") throw invalid("redirected from https to http");
     url = next;
   }
   throw invalid(`stopped after ${REDIRECTS_MAX} redirects`);
