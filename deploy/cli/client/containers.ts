@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
+import { END_FRAME_HEADER } from "../../docker/json/end-frame.ts";
 import type {
   ChangedPath,
   ContainerDetails,
@@ -10,7 +11,7 @@ import type {
   PathStat,
   Responses,
 } from "../../docker/json/responses.ts";
-import type { Call, HttpTransport } from "./http.ts";
+import type { Call, HttpTransport, Route } from "./http.ts";
 import { type Hijacked, hijacked } from "./hijacked.ts";
 import { daemonError } from "./errors.ts";
 import { type TimeRange, containerRef, filtersQuery } from "./query.ts";
@@ -96,7 +97,7 @@ export class ContainerClient {
     ref: string,
     query: Options<{ stdin: boolean; stdout: boolean; stderr: boolean; detachKeys: string }>,
   ): Promise<Hijacked> {
-    return hijacked(await this.#http.hijack("POST /containers/{ref}/attach", on(ref, { stream: true, ...query })));
+    return this.#streams("POST /containers/{ref}/attach", on(ref, { stream: true, ...query }));
   }
 
   async resize(ref: string, { columns, rows }: TerminalSize): Promise<void> {
@@ -179,8 +180,8 @@ export class ContainerClient {
     return this.#http.send("POST /exec/{ref}/start", { ref: id, body });
   }
 
-  async startExec(id: string, body: object): Promise<Hijacked> {
-    return hijacked(await this.#http.hijack("POST /exec/{ref}/start", { ref: id, body }));
+  startExec(id: string, body: object): Promise<Hijacked> {
+    return this.#streams("POST /exec/{ref}/start", { ref: id, body });
   }
 
   resizeExec(id: string, { columns, rows }: TerminalSize): Promise<void> {
@@ -190,6 +191,11 @@ export class ContainerClient {
   /** Returns null while the exec is running. */
   async execExitCode(id: string): Promise<number | null> {
     return (await this.#http.call("GET /exec/{ref}/json", { ref: id })).ExitCode;
+  }
+
+  async #streams(route: Route, call: Call): Promise<Hijacked> {
+    const { headers, socket } = await this.#http.upgrade(route, call, { [END_FRAME_HEADER]: "1" });
+    return { ...hijacked(socket), marksEnd: headers[END_FRAME_HEADER] === "1" };
   }
 }
 

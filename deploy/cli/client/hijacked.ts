@@ -9,6 +9,8 @@ export interface Hijacked {
   readonly input: Writable;
   /** Ends when the connection closes. The exit code is queried afterwards. */
   readonly output: AsyncIterable<Buffer>;
+  /** Whether the output is complete only if it has an end frame. */
+  readonly marksEnd?: boolean;
 }
 
 export function hijacked(socket: Duplex): Hijacked {

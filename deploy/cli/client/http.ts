@@ -86,10 +86,16 @@ export class HttpTransport {
 
   /** Upgrades the connection and returns the raw socket. */
   async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Duplex> {
+    return (await this.upgrade(route, call, headers)).socket;
+  }
+
+  /** Like `hijack`, but returns the whole response. */
+  async upgrade(route: Route, call: Call, headers: Readonly<Record<string, string>>): Promise<IncomingMessage> {
     const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
-    const { socket } = await this.#responseTo(sent);
+    const response = await this.#responseTo(sent);
+    const { socket } = response;
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
-    return socket;
+    return response;
   }
 
   /** Returns a connection on which nothing has been sent. */

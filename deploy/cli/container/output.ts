@@ -2,6 +2,7 @@
 // stderr frames.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { END_STREAM } from "../../docker/json/end-frame.ts";
 import { type Context, writeAll } from "../context.ts";
 
 const HEADER_BYTES = 8;
@@ -10,16 +11,19 @@ const STDOUT = 1;
 export async function showOutput(
   context: Pick<Context, "stdout" | "stderr">,
   pieces: AsyncIterable<Buffer>,
-  { tty }: { readonly tty: boolean },
+  { marksEnd = false, tty }: { readonly tty: boolean; readonly marksEnd?: boolean },
 ): Promise<void> {
   if (tty) for await (const piece of pieces) await writeAll(context.stdout, piece);
   else
-    for await (const [stream, data] of unframed(pieces))
+    for await (const [stream, data] of unframed(pieces, { marksEnd }))
       await writeAll(stream === STDOUT ? context.stdout : context.stderr, data);
 }
 
 /** Yields partial frames without waiting for the rest. */
-async function* unframed(pieces: AsyncIterable<Buffer>): AsyncGenerator<readonly [stream: number, data: Buffer]> {
+async function* unframed(
+  pieces: AsyncIterable<Buffer>,
+  { marksEnd }: { readonly marksEnd: boolean },
+): AsyncGenerator<readonly [stream: number, data: Buffer]> {
   let rest: Buffer = Buffer.alloc(0);
   let [stream, missing] = [STDOUT, 0];
   for await (const piece of pieces) {
@@ -29,9 +33,9 @@ async function* unframed(pieces: AsyncIterable<Buffer>): AsyncGenerator<readonly
         [stream, missing, rest] = [rest.readUInt8(0), rest.readUInt32BE(4), rest.subarray(HEADER_BYTES)];
       const data = rest.subarray(0, missing);
       [missing, rest] = [missing - data.length, rest.subarray(data.length)];
-      yield [stream, data];
+      if (data.length > 0) yield [stream, data];
     }
   }
-  if (missing > 0 || rest.length > 0)
+  if (missing > 0 || rest.length > 0 || (marksEnd && stream !== END_STREAM))
     throw new SwarmError("Unavailable", "the connection to the daemon was lost in the middle of the output");
 }

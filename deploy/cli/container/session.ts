@@ -28,7 +28,8 @@ export async function runSession(context: Context, session: Session): Promise<"e
     if (stdin) feed(context, session, () => resolve("detached"));
   });
   try {
-    return (await Promise.race([showOutput(context, connection.output, session), detached])) ?? "ended";
+    const shown = showOutput(context, connection.output, { tty, marksEnd: connection.marksEnd === true });
+    return (await Promise.race([shown, detached])) ?? "ended";
   } finally {
     context.stdout.removeListener("resize", resize);
     if (stdin) releaseInput(context);

@@ -3,7 +3,7 @@
 import type { TerminalSize } from "../../../../agent/index.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { DetachKeys } from "../../../docker/json/detach-keys.ts";
-import { type Output, framed, outputType } from "../server/response.ts";
+import { type Output, hijackedStreams } from "../server/response.ts";
 import type { Query } from "../server/query.ts";
 import type { Route } from "../route.ts";
 import { AttachSession } from "./attach-session.ts";
@@ -35,7 +35,7 @@ export const attach: Route = async (request, { clock, components, gate }) => {
     if (hasBacklog) yield* logOutput(container.logs(backlog, signal), () => "");
     if (live !== undefined) yield* live.talk(input);
   }
-  return { kind: "hijack", headers: outputType(request, tty), talk: (input) => framed(output(input), tty) };
+  return hijackedStreams(request, output, tty);
 };
 
 export function terminalSize(query: Query): TerminalSize {

@@ -8,7 +8,7 @@ import {
   readWorkingDir,
 } from "../../../docker/json/container/read-process.ts";
 import { DetachKeys } from "../../../docker/json/detach-keys.ts";
-import { empty, framed, json, outputType } from "../server/response.ts";
+import { empty, hijackedStreams, json } from "../server/response.ts";
 import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { terminalSize } from "./attach.ts";
 import { AttachSession } from "./attach-session.ts";
@@ -57,7 +57,7 @@ const start: Route = async (request, { components, gate }) => {
     onDetach: () => container.publish("exec_detach", { execID: exec.id }),
   };
   const live = new AttachSession(attachment, wanted, request.signal);
-  return { kind: "hijack", headers: outputType(request, isRaw), talk: (input) => framed(live.talk(input), isRaw) };
+  return hijackedStreams(request, (input) => live.talk(input), isRaw);
 };
 
 const inspect: CheckedRoute<"GET /exec/{ref}/json"> = ({ ref }, { components }) => {

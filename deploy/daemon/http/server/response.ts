@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import { AssertionError } from "../../../../proto/base/assert.ts";
 import { errorText } from "../../../../proto/base/errors.ts";
 import type { ProgressMessage } from "../../../docker/json/responses.ts";
+import { END_FRAME_HEADER, END_STREAM } from "../../../docker/json/end-frame.ts";
 import { HttpError } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
@@ -119,11 +120,29 @@ export function outputStream(request: ApiRequest, output: AsyncIterable<Output>,
   return stream(framed(output, tty), outputType(request, tty));
 }
 
-export function outputType(request: ApiRequest, tty: boolean): Headers {
+/** Takes over the connection for a process's input and output. */
+export function hijackedStreams(
+  request: ApiRequest,
+  output: (input: AsyncIterable<Uint8Array>) => AsyncIterable<Output>,
+  tty: boolean,
+): ApiResponse {
+  const marksEnd = !tty && request.header(END_FRAME_HEADER) === "1";
+  async function* talk(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    yield* framed(output(input), tty);
+    if (marksEnd) yield Uint8Array.of(END_STREAM, 0, 0, 0, 0, 0, 0, 0);
+  }
+  return {
+    kind: "hijack",
+    headers: { ...outputType(request, tty), ...(marksEnd && { [END_FRAME_HEADER]: "1" }) },
+    talk,
+  };
+}
+
+function outputType(request: ApiRequest, tty: boolean): Headers {
   return { "Content-Type": `application/vnd.docker.${tty || request.version < 42 ? "raw" : "multiplexed"}-stream` };
 }
 
-export async function* framed(output: AsyncIterable<Output>, tty: boolean): AsyncGenerator<Uint8Array> {
+async function* framed(output: AsyncIterable<Output>, tty: boolean): AsyncGenerator<Uint8Array> {
   for await (const piece of output) yield tty ? piece.data : frame(piece);
 }
 
