@@ -9,7 +9,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { UserCa } from "../../proto/gen/users.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { normalizeHost } from "../../proto/model/users/endpoints.ts";
-import { USER_SERVER_NAME } from "../../proto/model/users/user.ts";
+import { USER_CA_NAME, USER_SERVER_NAME } from "../../proto/model/users/user.ts";
 import type { TlsIdentity } from "../../proto/rpc/tls.ts";
 import { CURVE, type CaSources, SIGNATURE, createRoot, serial } from "./authority.ts";
 
@@ -26,7 +26,7 @@ export class UserAuthority {
   }
 
   async createRoot(): Promise<Root> {
-    const { certPem, keyPem } = await createRoot(this.#sources, "tsswarm-user-ca");
+    const { certPem, keyPem } = await createRoot(this.#sources, USER_CA_NAME);
     return { certPem, keyPem };
   }
 

@@ -17,6 +17,12 @@ export function normalizeEndpoint(text: string): string {
       "InvalidArgument",
       `invalid endpoint ${JSON.stringify(text.slice(0, 80))}: expected HOST[:PORT], such as swarm.example.com or [2001:db8::1]:2377`,
     );
+  // Clients send the host as the TLS server name, and this one selects the server for nodes.
+  if (host === "swarm-manager")
+    throw new SwarmError(
+      "InvalidArgument",
+      `invalid endpoint "${host}": that name is reserved for nodes; use the host's full name or its address`,
+    );
   return `${host.includes(":") ? `[${host}]` : host}:${Number(port)}`;
 }
 

@@ -5,6 +5,7 @@ import { type User, type UserCa, UserLimits, UserRole, UserSpec } from "../../ge
 
 /** Every manager's certificate for users has this name, so that clients can verify it at any address. */
 export const USER_SERVER_NAME = "tsswarm-manager";
+export const USER_CA_NAME = "tsswarm-user-ca";
 
 export type NormalizedUser = User & {
   readonly meta: Meta;

@@ -54,7 +54,8 @@ export function openRemote(options: RemoteOptions): Transports | string {
     const to = await used();
     return session(to).catch(async (error: unknown) => {
       const isGone = isSwarmError(error, "Unavailable", "DeadlineExceeded") || isTemporary(error);
-      if (!isGone || context.endpoints.length === 1) throw error;
+      // One TLS endpoint may stand for several managers.
+      if (!isGone || (context.endpoints.length === 1 && context.tls === undefined)) throw error;
       if (controlLink === used) controlLink = shared(() => openLink(context, options));
       return session(await controlLink());
     });

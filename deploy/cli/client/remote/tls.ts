@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { type PeerCertificate, connect } from "node:tls";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
-import { USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
+import { USER_CA_NAME, USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
 import type { TcpEndpoint } from "../../contexts/endpoint.ts";
 import { type Credentials, expiryOf } from "../../contexts/parse.ts";
@@ -26,21 +26,34 @@ export function tlsDial({ host, port, url }: TcpEndpoint, credentials: Credentia
     if (has(USER_SERVER_NAME) || has(host)) return undefined;
     return new Error(`its certificate is valid for ${certificate.subjectAltName ?? "no host"}, not ${host}`);
   };
+  // A name may resolve to several managers, and a command's connections must all reach the same one.
+  let address: string | undefined;
   return async (signal) => {
     const servername = isIP(host) === 0 ? host : "";
-    const socket = connect({ ...credentials, host, port, servername, checkServerIdentity, rejectUnauthorized: true });
+    const to = { host: address ?? host, port, servername };
+    const socket = connect({ ...credentials, ...to, checkServerIdentity, rejectUnauthorized: true });
     closeOnAbort(socket, signal);
     const timer = setTimeout(() => socket.destroy(new Error("connection timed out")), CONNECT_MS);
     try {
       await once(socket, "secureConnect", { signal });
+      address ??= socket.remoteAddress;
       return socket.setNoDelay().setKeepAlive(true, KEEPALIVE_MS);
     } catch (error) {
       signal.throwIfAborted();
-      throw unreachable(url, describeTlsError(error), error);
+      throw unknownUserCa(url, credentials, error) ?? unreachable(url, describeTlsError(error), error);
     } finally {
       clearTimeout(timer);
     }
   };
+}
+
+/** A cluster drops its user CA with its last user, and then cannot prove to former users that it is the same one. */
+function unknownUserCa(url: string, { ca }: Credentials, error: unknown): SwarmError | undefined {
+  const isUntrusted = UNTRUSTED.test((error as NodeJS.ErrnoException).code ?? "");
+  if (!isUntrusted || new X509Certificate(ca).subject !== `CN=${USER_CA_NAME}`) return undefined;
+  const why = "all of the cluster's users were removed, or that address is not one of its managers";
+  const message = `Cannot connect to ${url} with these credentials: ${why}; ask an admin for a new context`;
+  return new SwarmError("Unauthenticated", message, { cause: error });
 }
 
 /** Throws Unauthenticated. A server would only close the connection. */

@@ -1,6 +1,7 @@
 // The remote client over TLS: choosing a manager, staying with it, and explaining failures.
 
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
@@ -94,7 +95,7 @@ test("failures of credentials and certificates say what is wrong", async (t) => 
     (await clientFor(t, withData([(await serveManager(t, setup)).url], tls))).version();
   const stranger = await credentials(OTHER_ROOT);
   await assert.rejects(failure({}, await credentials(undefined, Date.now() - 5_000)), /certificate expired at 2/);
-  await assert.rejects(failure({}, stranger), /not from the expected CA/);
+  await assert.rejects(failure({}, stranger), { code: "Unauthenticated", message: /users were removed.*new context/ });
   await assert.rejects(
     failure({}, { ...stranger, ca: TLS.ca }),
     /credentials are for this cluster|rejected the client/,
@@ -102,6 +103,18 @@ test("failures of credentials and certificates say what is wrong", async (t) => 
   await assert.rejects(failure({ status: 401 }), { code: "Unauthenticated", message: /rejected the credentials/ });
   await assert.rejects(failure({ names: ["other.example"] }), /valid for DNS:other.example, not 127.0.0.1/);
   await assert.rejects(failure({}), /cannot serve remote clients: upgrade tsswarm there/);
+});
+
+test("a command stays with its manager although the name resolves to others too", async (t) => {
+  const { url } = await serveManager(t, named("m1"));
+  let answers = 0;
+  t.mock.method(dns, "lookup", (_name: string, _options: object, done: (error: null, all: object) => void) =>
+    done(null, [{ address: `127.0.0.${++answers}`, family: 4 }]),
+  );
+  const { client, version } = await clientFor(t, withData([url.replace("127.0.0.1", "managers.test")]));
+  assert.equal(await version(), "m1");
+  (await client.dial()).input.destroy();
+  assert.equal(answers, 1);
 });
 
 test("Docker's TLS flags reach a port whose certificate names the host, and are required for tcp://", async (t) => {

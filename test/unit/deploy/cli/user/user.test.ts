@@ -125,7 +125,11 @@ test("rejects invalid users and stores nothing", async () => {
       /invalid grant/,
     ),
     ...each(`${deployer} --allow `, "bind=srv capability=FLY image=app:1 image=docker.io/* login=a/b", /invalid grant/),
-    ...each(`${deployer} --endpoint `, "tcp://a a:0 a:65536 ::1 [a] *.a 10.0.0.256 a..b", /invalid endpoint/),
+    ...each(
+      `${deployer} --endpoint `,
+      "tcp://a a:0 a:65536 ::1 [a] *.a 10.0.0.256 a..b swarm-manager",
+      /invalid endpoint/,
+    ),
     ...each(`${deployer} --expires=`, "0 -1d 90 never", /positive duration/),
     ["create ci", /required flag "--role"/],
     ["create ci --role root", /viewer, deployer or admin/],
