@@ -14,7 +14,7 @@ import { nodeDisk } from "../replication/storage/node-disk.ts";
 import { RaftStorage, type RaftStorageOptions } from "../replication/storage/raft-storage.ts";
 import { forceNewCluster } from "../replication/replicated-log-offline.ts";
 import type { Store } from "../store/store.ts";
-import { suspensionEntries } from "../users/recovery.ts";
+import { revocationEntries } from "../users/recovery.ts";
 import { discardLog } from "./unused-log.ts";
 
 /** Returns undefined if the log is missing or empty. */
@@ -73,7 +73,7 @@ export async function openForcedStorage(options: GroupManagerOptions, signal: Ab
   try {
     await forceNewCluster(storage, {
       self: { addr: options.advertiseAddr },
-      ifIncomplete: () => suspensionEntries(storage, options.clock.now()),
+      ifIncomplete: () => revocationEntries(storage, options.clock.now()),
     });
   } catch (error) {
     await storage.close();

@@ -1,9 +1,11 @@
 // Suspends all users when a cluster is recovered. The recovered state may predate a user's removal, a rotation or the
-// loss of a grant, so an admin must confirm each user.
+// loss of a grant, so an admin must confirm each user. Temporary join tokens are revoked for the same reason.
 
 import { defined } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import type { Meta } from "../../proto/gen/objects.ts";
+import { revoked } from "../../proto/model/stored-join-token.ts";
 import type { NormalizedUser } from "../../proto/model/users/user.ts";
 import type { LogStorage } from "../replication/replicated-log-storage.ts";
 import { loggedChanges } from "../replication/storage/logged-changes.ts";
@@ -14,19 +16,28 @@ export async function suspendRestoredUsers(draft: Store): Promise<void> {
   for (const user of suspendedUsers(draft)) await draft.update((tx) => tx.users.update(user));
 }
 
-/** For a forced new cluster: the entries that suspend the users of a log that is not running. */
-export async function suspensionEntries(storage: LogStorage, atMs: UnixMs): Promise<readonly StoreChanges[]> {
+/** For a forced new cluster: the entries that suspend users and revoke tokens in a log that is not running. */
+export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Promise<readonly StoreChanges[]> {
   const store = new Store({ now: () => atMs });
   const snapshot = await storage.loadSnapshot();
   if (snapshot !== undefined) store.restore(snapshot.bytes, snapshot.meta.index);
   const range = { after: store.version, upTo: storage.lastIndex() };
   const entries = range.after < range.upTo ? loggedChanges(storage, range) : [];
   for (const { changes, index } of defined(entries, "the entries after the snapshot")) store.apply(changes, index);
-  return suspendedUsers(store).map((user) => {
-    const value = { ...user, meta: { ...user.meta, updatedAtMs: atMs } };
-    const changes = [{ action: StoreChange_Action.UPDATE, object: { $case: "user", value } as const }];
-    return { changes, atMs, needsLevel: store.needsLevel };
+  const touched = <T extends { readonly meta: Meta }>(object: T): T => ({
+    ...object,
+    meta: { ...object.meta, updatedAtMs: atMs },
   });
+  const tokens = store
+    .view()
+    .joinTokens.all()
+    .flatMap((token) => (token.revokedBy === "" ? [revoked(token, "a forced new cluster")] : []));
+  const objects: readonly StoreChange["object"][] = [
+    ...suspendedUsers(store).map((user) => ({ $case: "user", value: touched(user) }) as const),
+    ...tokens.map((token) => ({ $case: "joinToken", value: touched(token) }) as const),
+  ];
+  const { needsLevel } = store;
+  return objects.map((object) => ({ changes: [{ action: StoreChange_Action.UPDATE, object }], atMs, needsLevel }));
 }
 
 /** Users whom an admin suspended stay as they are, so that confirming the others does not resume them. */

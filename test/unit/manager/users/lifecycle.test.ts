@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { Manager } from "../../../../manager/manager.ts";
-import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { UserSpec } from "../../../../proto/gen/users.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 import { type TestUser, type UserSetup, createTestUser, newUserKey, rotateTestUser } from "../../../support/users.ts";
@@ -219,4 +219,22 @@ test("a forced new cluster does not revive a user whose removal it missed", asyn
   await force();
   await cluster.authenticate(ann);
   assert.deepEqual(await cluster.unconfirmed(), ["bob"]);
+});
+
+test("a forced new cluster does not revive a join token whose revocation it missed", async (t) => {
+  const cluster = await Cluster.open(t, 3);
+  const { group } = cluster;
+  const machine = group.machine("m3");
+  const request = { role: NodeRole.MANAGER, lifetimeMs: DAY_MS, usesMax: 0, labels: {} };
+  const { token } = await group.settle(cluster.manager.control.createJoinToken(request, LOCAL));
+  await group.settle(cluster.manager.hasMajority(never));
+  group.cutOff(machine);
+  await group.settle(group.managerOf("m1").control.revokeJoinToken({ ref: token }, LOCAL));
+  for (const each of group.machines) group.kill(each);
+  group.run(machine, await group.settle(Manager.forceNewCluster(group.options(machine), never)));
+  const { tokens } = await group.settle(cluster.manager.control.listJoinTokens({}, LOCAL));
+  assert.deepEqual(
+    tokens.map(({ revokedBy }) => revokedBy),
+    ["a forced new cluster"],
+  );
 });
