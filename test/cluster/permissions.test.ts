@@ -61,8 +61,9 @@ async function walk(t: TestContext, user: TestUser | undefined, rejection: RegEx
   return others.sort();
 }
 
-/** A response to HEAD has no message. */
-const ROLE_DENIAL = /^PermissionDenied: (user \w+ \(\w+\) may not call .*: it requires the .* role$|403|Forbidden)/;
+/** A response to HEAD has no message. The lookups of `docker inspect` are denied as not found. */
+const ROLE_DENIAL =
+  /^(PermissionDenied|NotFound): (user \w+ \(\w+\) may not call .*: it requires the .* role$|403|Forbidden)/;
 
 test("without a credential, every call is rejected", async (t) => {
   assert.deepEqual(await walk(t, undefined, /^Unauthenticated/), []);

@@ -1,9 +1,18 @@
 // Puts the gate in front of every route of the Docker API.
 
 import { defined } from "../../../proto/base/assert.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Permission } from "../../../proto/model/users/permissions.ts";
 import type { Route, Routes } from "../http/route.ts";
-import { ROUTE_PERMISSIONS } from "./route-permissions.ts";
+import { ROUTE_PERMISSIONS, type RouteKey } from "./route-permissions.ts";
+
+/** `docker inspect NAME` tries these among others, and continues only after a 404. Their denials are routine. */
+const LOOKUPS: readonly string[] = [
+  "GET /containers/{ref}/json",
+  "GET /images/{ref}/json",
+  "GET /volumes/{ref}",
+  "GET /plugins/{ref}/json",
+] satisfies RouteKey[];
 
 export function gateRoutes(routes: Routes): Routes {
   const permissions: Readonly<Record<string, Permission>> = ROUTE_PERMISSIONS;
@@ -13,6 +22,8 @@ export function gateRoutes(routes: Routes): Routes {
       try {
         return await route(await backend.gate.authorize(request, permission, key), backend);
       } catch (error) {
+        if (LOOKUPS.includes(key) && request.caller.kind === "user" && isSwarmError(error, "PermissionDenied"))
+          throw new SwarmError("NotFound", error.message);
         await backend.gate.auditFailure(
           request,
           key.replace("{ref}", () => request.ref),

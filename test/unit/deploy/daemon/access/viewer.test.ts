@@ -183,6 +183,13 @@ test("a viewer's diff names the hidden fields that changed", async () => {
     assert.ok(fields.includes(`~ task.container.${line}`), fields.join("\n"));
 });
 
+test("the lookups that `docker inspect` tries before services are not found, and say why", async () => {
+  const expected = { code: "NotFound", message: /^user viewer \(viewer\) may not call GET .* role$/ };
+  for (const path of ["containers/c1/json", "images/web/json", "volumes/data", "plugins/p/json"])
+    await assert.rejects(call("viewer", `GET /${path}`), expected);
+  await assert.rejects(call("viewer", "GET /containers/c1/logs"), { code: "PermissionDenied" });
+});
+
 test("a viewer may not watch the kinds that are for admins", async () => {
   const watch = gate.control.watch({ kinds: ["webhook"], serviceId: "", includePresent: true }, as.viewer);
   await assert.rejects(Array.fromAsync(watch), /may not watch the kind webhook: it requires the admin role/);
