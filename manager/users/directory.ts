@@ -33,7 +33,7 @@ function unauthenticated(message: string): SwarmError {
 }
 
 export interface UserDirectoryOptions {
-  readonly store: Pick<Store, "subscribe" | "view">;
+  readonly store: Pick<Store, "view">;
   readonly clock: Clock;
   readonly random: Random;
   /** Resolves when the store holds every committed change. */
@@ -70,8 +70,8 @@ export class UserDirectory {
 
   /**
    * The certificate for users' connections, valid for USER_SERVER_NAME, `hosts` (without ports) and all users'
-   * endpoints. Undefined while there are no users. Returns the same object until the names or the CA change, which
-   * `subscribe` announces. It lasts as long as the CA, so it needs no renewal.
+   * endpoints. Undefined while there are no users. Returns the same object until the names or the CA change. It lasts
+   * as long as the CA, so it needs no renewal.
    */
   async serverIdentity(hosts: readonly string[]): Promise<TlsIdentity | undefined> {
     const view = this.#options.store.view();
@@ -83,12 +83,5 @@ export class UserDirectory {
     if (this.#identity?.key !== key)
       this.#identity = { key, issued: new UserAuthority(this.#options).issueServer(ca, names) };
     return await this.#identity.issued;
-  }
-
-  /** Calls the listener when users may have changed. Returns a function that unsubscribes. */
-  subscribe(listener: () => void): () => void {
-    return this.#options.store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "user")) listener();
-    });
   }
 }
