@@ -34,13 +34,18 @@ export function matchingTexts(
   const forms = patterns.flatMap((pattern) => compile(pattern) ?? []);
   const select = (): ReadonlySet<string> =>
     new Set(texts.filter((text) => patterns.includes(text) || forms.some((form) => form.test(text))));
-  if (!patterns.some((pattern) => /[*+?{(]/.test(pattern))) return select();
+  if (!patterns.some(canBacktrack)) return select();
   try {
     return runInNewContext("select()", { select }, { timeout: timeoutMs }) as ReadonlySet<string>;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
     return undefined;
   }
+}
+
+/** False if the pattern has no repetition and no group, so that it always matches quickly. */
+export function canBacktrack(pattern: string): boolean {
+  return /[*+?{(]/.test(pattern);
 }
 
 export function isValidPattern(pattern: string): boolean {

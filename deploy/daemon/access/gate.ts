@@ -15,12 +15,14 @@ import { auditedExec } from "./audit/task-exec.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages, restrictedImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
+import { LimitedEvents } from "./view/events.ts";
 import { restrictLocalReads } from "./view/local.ts";
 
 export class Gate {
   readonly control: Handlers<ControlService>;
   readonly local: Handlers<LocalService>;
   readonly audit: AuditLog;
+  readonly events: LimitedEvents = new LimitedEvents();
   readonly #deps: GateDeps;
   /** A denial passes through the gate twice if a route made the call. */
   readonly #audited = new WeakSet<Error>();
@@ -28,7 +30,11 @@ export class Gate {
   constructor(deps: GateDeps) {
     this.#deps = deps;
     this.audit = deps.audit;
-    const control = this.#guard(ControlService, deps.control, (call) => invoke(deps.control, call));
+    const control = this.#guard(ControlService, deps.control, async (call) => {
+      // Forwarding reads the request, which records an exec. A viewer could then push real ones out of the log.
+      if (call.name === "exec") await this.authorize(call.context, "deploy", rpcName(call.name));
+      return invoke(deps.control, call);
+    });
     this.control = { ...control, exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context) };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
       const permission = LOCAL_PERMISSIONS[call.name];

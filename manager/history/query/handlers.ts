@@ -3,9 +3,11 @@
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock, UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import { ObjectDiff, type PastSource } from "../../../proto/gen/past.ts";
 import { limitedUser } from "../../../proto/model/users/permissions.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { GroupLog } from "../../membership/group-log.ts";
@@ -30,27 +32,33 @@ export function createHistoryQueries(options: HistoryQueryOptions): HistoryQueri
    * A command reads the same state several times. The cache is weak, because nothing signals the end of the command.
    */
   let last: { readonly atMs: UnixMs; readonly view: WeakRef<HistoricalView> } | undefined;
-  const load = async (atMs: UnixMs, signal: AbortSignal): Promise<HistoricalView> => {
-    const view = await history.stateAt(atMs, signal);
+  // Viewers and deployers take turns, or they could use up the readers that admins and Redis need.
+  const turns = new Semaphore(1);
+  const inTurn = <T>(context: CallContext, read: () => Promise<T>): Promise<T> =>
+    limitedUser(context) === undefined ? read() : turns.run(read, context.signal);
+  const load = async (atMs: UnixMs, context: CallContext): Promise<HistoricalView> => {
+    const view = await inTurn(context, () => history.stateAt(atMs, context.signal));
     last = { atMs, view: new WeakRef(view) };
     return view;
   };
   return {
-    async openPast({ atMs }, { signal }) {
-      const source = await caughtUp(options, signal);
-      await load(atMs, signal);
+    async openPast({ atMs }, context) {
+      const source = await caughtUp(options, context.signal);
+      await load(atMs, context);
       return source;
     },
     async *readPast(request, context) {
       const kept = last?.atMs === request.atMs ? last.view.deref() : undefined;
-      yield* readAt({ clock, view: kept ?? (await load(request.atMs, context.signal)) }, request, context);
+      yield* readAt({ clock, view: kept ?? (await load(request.atMs, context)) }, request, context);
     },
     async *diffPast({ sinceMs, untilMs }, context) {
       const { signal } = context;
       const before = await caughtUp(options, signal);
       // The leader's clock may be ahead of this one.
       const period = { sinceMs: Math.max(sinceMs, history.reach().fromMs), untilMs: untilMs ?? Infinity };
-      const found = await differences(history, { ...period, user: limitedUser(context) }, signal);
+      const found = await inTurn(context, () =>
+        differences(history, { ...period, user: limitedUser(context) }, signal),
+      );
       // Reading may have uncovered corruption, and with it new gaps.
       let source: PastSource | undefined = { ...before, reach: history.reach() };
       for await (const objects of yieldBetweenPages(paginate(found, ObjectDiff), { clock, signal })) {

@@ -16,7 +16,7 @@ import { getNode, listNodes } from "../../control/nodes/nodes.ts";
 import { findService, listServices } from "../../control/services/services.ts";
 import { listTasks } from "../../control/tasks.ts";
 import { why } from "../../control/why/why.ts";
-import { responseMask } from "../../users/view/control.ts";
+import { allowedRequest, responseMask } from "../../users/view/control.ts";
 import type { HistoricalView } from "../types.ts";
 
 type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
@@ -47,12 +47,21 @@ export async function* readAt(
   if (!Object.hasOwn(reads, method))
     throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);
   const name = method as keyof typeof reads;
-  const { requestDeserialize, responseSerialize } = ControlService[name];
+  const { responseSerialize } = ControlService[name];
   const user = limitedUser(context);
   const mask = user && responseMask(name, { user, view, nowMs: atMs });
-  const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
+  const input = decodeRequest(name, request);
+  const messages = await reads[name]((user === undefined ? input : allowedRequest(name, input, user)) as never);
   for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
     yield { response: responseSerialize((mask === undefined ? message : mask(message)) as never) };
+}
+
+function decodeRequest(name: keyof ControlService, bytes: Uint8Array): unknown {
+  try {
+    return ControlService[name].requestDeserialize(Buffer.from(bytes));
+  } catch (error) {
+    throw new SwarmError("InvalidArgument", `the history query is not a valid request for "${name}"`, { cause: error });
+  }
 }
 
 /** The log does not record Raft reachability, so a manager counts as reachable if its node was ready. */

@@ -1,6 +1,7 @@
 // Hides what a viewer, or a deployer outside their stacks, may not see in the cluster API.
 
-import { ControlService, type WatchRequest } from "../../../proto/gen/control.ts";
+import { ControlService, type ListRequest, type WatchRequest } from "../../../proto/gen/control.ts";
+import { requireSimplePatterns } from "../../../proto/model/users/patterns.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { intercept, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
@@ -23,12 +24,18 @@ export function restrictReads(
     if (CONTROL_PERMISSIONS[name] === "deploy" && RESPONSES[name] === undefined) return invoke(handlers, call);
     const mask = (response: unknown): unknown =>
       responseMask(name, { user, view: store.view(), nowMs: clock.now() })(response);
-    const input = name === "watch" ? visibleWatch(user, call.input as WatchRequest) : call.input;
-    const answer = invoke(handlers, { ...call, input });
+    const answer = invoke(handlers, { ...call, input: allowedRequest(name, call.input, user) });
     return ControlService[name].responseStream
       ? masked(answer as AsyncIterable<unknown>, mask)
       : (answer as Promise<unknown>).then(mask);
   });
+}
+
+/** Returns the request to serve. Throws PermissionDenied. */
+export function allowedRequest(name: keyof ControlService, request: unknown, user: NormalizedUser): unknown {
+  if (name === "listNetworks" || name === "listClusterVolumes")
+    requireSimplePatterns(user, (request as ListRequest).filters);
+  return name === "watch" ? visibleWatch(user, request as WatchRequest) : request;
 }
 
 /** Throws PermissionDenied for a method whose response has no mask. */

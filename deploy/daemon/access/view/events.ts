@@ -1,17 +1,37 @@
-// Hides what a viewer, or a deployer outside their stacks, may not see in a stream of events.
+// The event streams of viewers and deployers. Hides what they may not see, and limits each user's streams, because a
+// manager has few readers for them.
 
 import type { EngineEvent } from "../../../../agent/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 
-export async function* visibleEvents(
-  user: NormalizedUser,
-  items: AsyncIterable<EngineEvent | EventWarning>,
-): AsyncGenerator<EngineEvent | EventWarning> {
-  // Workers have no users, and never load the manager.
-  const { visibleEvent, withoutCause } = await import("../../../../manager/index.ts");
-  for await (const item of items) {
-    const shown = "warning" in item ? { warning: withoutCause(item.warning) } : visibleEvent(user, item);
-    if (shown !== undefined) yield shown;
+const STREAMS_PER_USER_MAX = 8;
+
+export class LimitedEvents {
+  readonly #open = new Set<{ readonly userId: string }>();
+
+  /** Throws ResourceExhausted. */
+  async *visible(
+    user: NormalizedUser,
+    items: AsyncIterable<EngineEvent | EventWarning>,
+  ): AsyncGenerator<EngineEvent | EventWarning> {
+    if ([...this.#open].filter(({ userId }) => userId === user.id).length >= STREAMS_PER_USER_MAX)
+      throw new SwarmError(
+        "ResourceExhausted",
+        `user ${user.spec.name} has ${STREAMS_PER_USER_MAX} event streams on this manager; close one and try again`,
+      );
+    const stream = { userId: user.id };
+    this.#open.add(stream);
+    try {
+      // Workers have no users, and never load the manager.
+      const { visibleEvent, withoutCause } = await import("../../../../manager/index.ts");
+      for await (const item of items) {
+        const shown = "warning" in item ? { warning: withoutCause(item.warning) } : visibleEvent(user, item);
+        if (shown !== undefined) yield shown;
+      }
+    } finally {
+      this.#open.delete(stream);
+    }
   }
 }

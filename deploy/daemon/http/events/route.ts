@@ -7,7 +7,6 @@ import type { Filter } from "../../../../proto/gen/control.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import type { EventMessage, Responses } from "../../../docker/json/responses.ts";
-import { visibleEvents } from "../../access/view/events.ts";
 import { JSON_TYPE, stream } from "../server/response.ts";
 import type { Route } from "../route.ts";
 import { EVENT_FILTERS, byAuthor } from "./filters.ts";
@@ -39,7 +38,7 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
     const all = streamEvents(sources, { sinceMs, untilMs, withHistory }, signal);
-    for await (const item of user === undefined ? all : visibleEvents(user, all)) {
+    for await (const item of user === undefined ? all : gate.events.visible(user, all)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);

@@ -2,6 +2,7 @@
 
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
 import { localNetworkWarnings } from "../../../../proto/model/network/options.ts";
+import { requireSimplePatterns } from "../../../../proto/model/users/patterns.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
@@ -20,9 +21,11 @@ import { dockerNetworkFields } from "./docker-form.ts";
 /** Only the tsswarm CLI sends `cluster-view`. */
 const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
   const { query, version } = request;
+  const [filters, user] = [query.filters(), limitedUser(request)];
+  if (user !== undefined) requireSimplePatterns(user, filters);
   const found = await listNetworks(
     backend,
-    { filters: query.filters(), clusterView: query.boolean("cluster-view"), isLimited: isLimited(request) },
+    { filters, clusterView: query.boolean("cluster-view"), isLimited: isLimited(request) },
     request,
   );
   // Before API 1.28 the list included the containers.
