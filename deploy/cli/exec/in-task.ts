@@ -56,19 +56,22 @@ function feedInput(
 ): () => void {
   const { frames, tty } = options;
   const { stdin, stdout } = context;
-  const send = (frame: StreamFrame["frame"]): Promise<void> => frames.put({ frame }, context.signal);
-  const sendAll = async (bytes: Buffer): Promise<void> => {
+  // The queue allows one producer, and even a paused stream reports its end, which must not overtake the last input.
+  let sent = Promise.resolve();
+  const send = (frame: StreamFrame["frame"]): void => {
+    // An aborted put means that the command has ended, so the frame is not needed.
+    sent = sent.then(() => frames.put({ frame }, context.signal)).catch(() => undefined);
+  };
+  let isOver = false;
+  const onData = (data: Buffer | string): void => {
+    const bytes = typeof data === "string" ? Buffer.from(data) : data;
     stdin.pause();
     for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
-      await send({ $case: "stdin", value: bytes.subarray(at, at + CHUNK_BYTES) });
-    stdin.resume();
+      send({ $case: "stdin", value: bytes.subarray(at, at + CHUNK_BYTES) });
+    void sent.then(() => isOver || stdin.resume());
   };
-  // An aborted put means that the command has ended, so the frame is not needed.
-  const unlessOver = (sending: Promise<void>): void => void sending.catch(() => undefined);
-  const onData = (data: Buffer | string): void =>
-    unlessOver(sendAll(typeof data === "string" ? Buffer.from(data) : data));
-  const onEnd = (): void => unlessOver(send({ $case: "stdinClosed", value: {} }));
-  const onResize = (): void => unlessOver(send({ $case: "resize", value: terminalSize(context) }));
+  const onEnd = (): void => send({ $case: "stdinClosed", value: {} });
+  const onResize = (): void => send({ $case: "resize", value: terminalSize(context) });
   if (tty) {
     makeRaw(context);
     stdout.on("resize", onResize);
@@ -76,6 +79,7 @@ function feedInput(
   stdin.on("data", onData);
   stdin.on("end", onEnd);
   return () => {
+    isOver = true;
     stdin.removeListener("data", onData);
     stdin.removeListener("end", onEnd);
     stdout.removeListener("resize", onResize);
