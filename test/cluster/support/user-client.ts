@@ -22,6 +22,9 @@ import type { TestLab } from "./test-lab.ts";
 const SERVICE: Service = { ...ControlService, ...LocalService };
 export const RPCS: readonly string[] = [...Object.keys(ControlService), ...Object.keys(LocalService)];
 
+/** No object has this name. As an image, it is not looked up on Docker Hub. */
+const MISSING = "127.0.0.1:1/none";
+
 const RELAY = `const net = require("node:net"), [path, host] = process.argv.slice(1);
 net.createServer((a) => { const b = net.connect(2377, host); require("node:stream").pipeline(a, b, a, () => {}); })
   .listen(path, () => console.log("ready"));
@@ -57,7 +60,7 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
     const method = SERVICE[name];
     if (method === undefined) {
       const http = new HttpTransport(link, signal);
-      const response = await http.stream(name as never, { ref: "none" });
+      const response = await http.stream(name as never, { ref: MISSING });
       // Other responses are read to their end, so that the connection is reused.
       if (name !== "GET /events") await buffer(response);
       return;
