@@ -8,6 +8,8 @@ import type { Selection, Target } from "../../contexts/selection.ts";
 const NAMED_NODE = /^(swarm (init|join|leave)|system (restore|shutdown))$/;
 /** They delete a node's data, so they go only to the first endpoint. */
 const NO_FAILOVER = /^((system|container|image|volume|network|builder) prune|(container|image|volume) rm|rmi?)$/;
+/** They change a container by name, and another manager may have one of the same name. */
+const CHANGES_CONTAINER = /^(container )?(cp|kill|pause|rename|restart|start|stop|unpause|update)$/;
 
 export interface Candidates extends StoredContext {
   /** Whether an endpoint that is no longer a manager is skipped. */
@@ -27,7 +29,8 @@ export function contextFor(
       'doctor checks only the host that it runs on: run it on the node, or check this host with "tsswarm --context default doctor"',
     );
   if (target.node !== undefined) return context;
-  if (NO_FAILOVER.test(command)) return { ...context, endpoints: context.endpoints.slice(0, 1) };
+  if (NO_FAILOVER.test(command) || CHANGES_CONTAINER.test(command))
+    return { ...context, endpoints: context.endpoints.slice(0, 1) };
   if (!NAMED_NODE.test(command)) return context;
   // Only a node that stays in the cluster can be reached through it.
   const flags = command === "system shutdown" ? "--node or --host" : "--host ssh://root@NODE";

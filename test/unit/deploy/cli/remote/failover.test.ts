@@ -146,7 +146,8 @@ test("commands that affect one node never reach a node that the user did not exp
   for (const command of ["swarm leave", "system restore"])
     await assert.rejects(attempt(both, command), /name the node with --host ssh:/);
   await assert.rejects(attempt(both, "system shutdown"), /name the node with --node/);
-  for (const command of ["volume prune", "rm"]) await assert.rejects(attempt(both, command), /not a manager/);
+  for (const command of ["volume prune", "rm", "stop", "container kill", "cp"])
+    await assert.rejects(attempt(both, command), /not a manager/);
   await assert.rejects(clientFor(t, both, "doctor"), /only the host that it runs on/);
 
   const env = { HOME: scratch(t) };
