@@ -57,6 +57,8 @@ export interface RpcServerOptions {
   readonly sendsPings?: boolean;
   /** Delays or rejects a call before its request is read. The signal aborts when the call has ended. */
   readonly admit?: ((signal: AbortSignal) => Promise<void>) | undefined;
+  /** Per connection. A call that has ended or was rejected buffers input until the client closes its stream. */
+  readonly streamsMax?: number | undefined;
   /** Wraps the handling of each call, up to its last response. */
   readonly around?: Around;
 }
@@ -84,7 +86,7 @@ export class RpcServer {
     this.#server = new Server({
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
-      "grpc.max_concurrent_streams": 1_000,
+      "grpc.max_concurrent_streams": options.streamsMax ?? 1_000,
       "grpc.enable_channelz": 0,
       // No keepalive on the Unix socket: a CLI with a blocked terminal cannot answer pings, and the kernel reports its
       // exit.

@@ -2,9 +2,9 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { REQUESTS_PER_USER_MAX } from "../http/server/peer.ts";
 import { Pacer } from "./pacer.ts";
 
-export const REQUESTS_PER_USER_MAX = 128;
 const RATE = { perSecond: 100, burst: 500 } as const;
 
 export class UserRequests {

@@ -3,6 +3,8 @@
 import { userAuthor } from "../../../../proto/model/users/user.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
 
+export const REQUESTS_PER_USER_MAX = 128;
+
 /** The callers that may use the Docker API. */
 export type ApiCaller = Extract<Caller, { readonly kind: "local" | "user" }>;
 

@@ -6,7 +6,7 @@ import { LocalService } from "../../../../proto/gen/local.ts";
 import { RpcServer, sameAccess } from "../../../../proto/rpc/server.ts";
 import { withNetworkService } from "../../services/network-control.ts";
 import type { Route } from "../route.ts";
-import { eventAuthor } from "../server/peer.ts";
+import { REQUESTS_PER_USER_MAX, eventAuthor } from "../server/peer.ts";
 import { http2 } from "../server/response.ts";
 
 /** The handlers authorize each call. */
@@ -23,6 +23,7 @@ export const serveRpc: Route = (request, backend) => {
       // A CLI with a blocked terminal cannot answer pings. Its kernel still answers TCP keepalive probes.
       sendsPings: false,
       admit,
+      streamsMax: caller.kind === "user" ? REQUESTS_PER_USER_MAX : undefined,
       around: (context, handle) =>
         attributeEventsTo(eventAuthor(context.caller.kind === "local" ? context.caller : caller), handle),
     });

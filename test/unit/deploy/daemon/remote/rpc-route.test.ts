@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { type Settings, connect as connectHttp2 } from "node:http2";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -90,6 +91,15 @@ test("each call counts against the client's limit until it ends", async (t) => {
   for (let count = 0; count < 3; count++) await local.version({}, { signal });
   await local.backup({ passphrase: "" }, { signal })[Symbol.asyncIterator]().next();
   await assert.rejects(local.version({}, { signal }), { code: "ResourceExhausted", message: "too many" });
+});
+
+test("a user's connection holds no more streams than the user may have requests", async (t) => {
+  const { socket } = await serve(t, { caller: CI, isOnUnixSocket: false, admit: () => Promise.resolve() });
+  await send(socket, "POST /tsswarm/rpc", "h2c");
+  const session = connectHttp2("http://manager", { createConnection: () => socket });
+  const [settings] = (await once(session, "remoteSettings")) as [Settings];
+  session.destroy();
+  assert.equal(settings.maxConcurrentStreams, 128);
 });
 
 test("a request without the upgrade header gets an ordinary error", async (t) => {

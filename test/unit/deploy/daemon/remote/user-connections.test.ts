@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { USER_RATE } from "../../../../../deploy/daemon/remote/cluster-port.ts";
 import { CONNECTIONS_PER_USER_MAX } from "../../../../../deploy/daemon/remote/user-connections.ts";
-import { REQUESTS_PER_USER_MAX } from "../../../../../deploy/daemon/remote/user-requests.ts";
+import { REQUESTS_PER_USER_MAX } from "../../../../../deploy/daemon/http/server/peer.ts";
 import { UserRole } from "../../../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../../../proto/model/users/user.ts";
 import { UNAUTHENTICATED_BYTES_MAX } from "../../../../../proto/rpc/listener.ts";
