@@ -60,8 +60,20 @@ static int make_filesystem(const struct record *record, unsigned int first, unsi
     return tree < 0 ? error_make(err, errno, "creating a %s mount", type) : tree;
 }
 
+/* Parts of these are later masked by path. A mount that hides a symlink on that path would leave them exposed. */
+static int check_kernel_target(int root, const char *type, const char *path, struct error *err) {
+    if (strcmp(type, "proc") != 0 && strcmp(type, "sysfs") != 0)
+        return 0;
+    cleanup_close int found = sys_openat2(root, path, O_PATH | O_CLOEXEC, RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS);
+    if (found >= 0 || errno == ENOENT)
+        return 0;
+    return error_make(err, errno == ELOOP ? 0 : errno, "%s in the image must be a directory, not a symlink", path);
+}
+
 int mount_filesystem(int root, const struct record *record, struct error *err) {
     const char *path = record_text(record, 2);
+    if (check_kernel_target(root, record_text(record, 0), path, err) < 0)
+        return -1;
     cleanup_close int tree = make_filesystem(record, 4, (unsigned int)record_number(record, 3), err);
     if (tree < 0)
         return error_wrap(err, "mounting on %s", path);

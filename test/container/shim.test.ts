@@ -185,6 +185,28 @@ test("malicious symlinks in an image cannot redirect a mount out of the containe
   );
 });
 
+for (const name of ["proc", "sys"])
+  test(`an image whose /${name} is a symlink is refused, because a later mount could hide the link`, async () => {
+    const layer = join(harness.bed.base, `linked-${name}`);
+    makeTinyLayer(layer);
+    rmSync(join(layer, name), { recursive: true, force: true });
+    mkdirSync(join(layer, "data"));
+    symlinkSync("/data/link", join(layer, name));
+    symlinkSync("/elsewhere", join(layer, "data", "link"));
+    const source = join(harness.bed.base, `volume-${name}`);
+    mkdirSync(join(source, "link", "self"), { recursive: true });
+    writeFileSync(join(source, "link", "self", "oom_score_adj"), "");
+    const listed = harness.run({
+      args: ["cat", name === "proc" ? "/elsewhere/mounts" : "/proc/mounts"],
+      layers: [layer],
+      mounts: [{ destination: "/data", type: "bind", source, options: ["rbind"] }],
+    });
+    await assert.rejects(
+      listed.then(({ stdout }) => assert.fail(stdout)),
+      new RegExp(`/${name} in the image must be a directory`),
+    );
+  });
+
 test("an image whose passwd is not a regular file does not block the start", async () => {
   const odd = join(harness.bed.base, "odd");
   makeTinyLayer(odd);
