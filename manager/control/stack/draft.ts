@@ -91,7 +91,8 @@ export class Draft {
     this.#tried = this.steps.length;
     await this.map(steps, stepTitle, (step) => {
       const tx = this.#transactions.begin({ version: 0, atMs: 0 });
-      applyStep({ tx, deployment: this.#options.deployment, newId: () => `new:${(this.#ids += 1)}` }, step);
+      // No real name or ID has this prefix, so a reference that matches only these IDs can never match anything else.
+      applyStep({ tx, deployment: this.#options.deployment, newId: () => `:${(this.#ids += 1)}` }, step);
       if (!tx.fits(Infinity, []))
         throw new SwarmError("InvalidArgument", "it is too large: shorten its environment or labels");
       this.#transactions.close();

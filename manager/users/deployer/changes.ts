@@ -4,7 +4,7 @@
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import type { FileKindName } from "../../../proto/model/secrets/files.ts";
+import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { servicesReferencing } from "../../control/secrets/usage.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -15,6 +15,7 @@ import { type Labelled, type Review, stackLabelHint, stackOf } from "./review.ts
 import { type Rules, type Scope, applyRules } from "./rules.ts";
 import { type SpecChange, isReduction } from "./service-change.ts";
 import { SERVICE_RULES, TASK_RULES } from "./service-rules.ts";
+import { checkActions } from "./templates.ts";
 
 /** Undefined means that the object does not exist. */
 export interface Change<T> {
@@ -73,7 +74,7 @@ export function checkTaskAccess(review: Review, spec: NormalizedServiceSpec, pla
 export function checkNetwork(review: Review, change: Change<NetworkSpec>): void {
   const { after, before } = change;
   review.about(`network ${(after ?? before)?.name ?? ""}`, () => {
-    const stack = checkIdentity(review, change);
+    const stack = checkIdentity(review, change, { allowsStackName: true });
     if (stack !== undefined && after !== undefined) applyRules(NETWORK_RULES, after, { review, stack });
   });
 }
@@ -89,6 +90,9 @@ export function checkFile(
     const stack = checkIdentity(review, { before: before?.spec, after: after?.spec });
     if (stack === undefined || after === undefined) return;
     applyRules(FILE_RULES, after.spec, { review, stack });
+    const content = planned.fileVersions.get(versionId({ id: after.id, version: after.current }));
+    if (content !== undefined && content.templateDriver !== "" && before?.current !== after.current)
+      checkActions(Buffer.from(content.data).toString(), review, { quotes: noun === "config" });
     if (before === undefined || (before.current === after.current && before.toUpdate === after.toUpdate)) return;
     for (const { spec } of servicesReferencing(planned, after.id))
       review.about(`used by service ${spec.name}`, () => {
@@ -98,7 +102,11 @@ export function checkFile(
 }
 
 /** Checks the stack label before and after, and a new name. Returns the stack, or undefined if it is not the user's. */
-function checkIdentity(review: Review, { after, before }: Change<Labelled>): string | undefined {
+function checkIdentity(
+  review: Review,
+  { after, before }: Change<Labelled>,
+  { allowsStackName = false } = {},
+): string | undefined {
   if (before !== undefined && !review.requireOwned(before)) return undefined;
   if (after === undefined) return before && stackOf(before);
   const stack = stackOf(after);
@@ -107,7 +115,8 @@ function checkIdentity(review: Review, { after, before }: Change<Labelled>): str
     return undefined;
   }
   const isKept = before !== undefined && before.name === after.name && stackOf(before) === stack;
-  const problem = isKept ? undefined : review.names.problem({ name: after.name, stack });
+  if (isKept || (allowsStackName && after.name === stack)) return stack;
+  const problem = review.names.problem({ name: after.name, stack });
   if (problem !== undefined) review.reject(`its name ${problem}`);
   return stack;
 }

@@ -12,6 +12,7 @@ import {
 import type { FileKindName } from "../../../proto/model/secrets/files.ts";
 import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
 import { checkMount, checkStackLabel } from "./mount-rules.ts";
+import { readsLabels } from "./names.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 
 /** The others write to the host's journal or connect from the host. */
@@ -42,7 +43,9 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   command: "any",
   args: "any",
   // It is also a DNS name, which network-rules.ts checks.
-  hostname: "any",
+  hostname: (hostname, { review }) => {
+    if (readsLabels(hostname)) review.adminOnly("a label in the hostname");
+  },
   env: "any",
   dir: "any",
   user: "any",

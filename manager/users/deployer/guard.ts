@@ -11,6 +11,7 @@ import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { checkTotals } from "./limits.ts";
 import { Review } from "./review.ts";
 import { changeOfService } from "./service-change.ts";
+import { checkStoredSize } from "./stored-size.ts";
 
 export function guardedStore(store: Store, user: NormalizedUser): Store {
   const update: Store["update"] = (write, origin) =>
@@ -33,10 +34,9 @@ export function guardedStore(store: Store, user: NormalizedUser): Store {
 export function checkWrites(view: ReadTx, user: NormalizedUser, events: readonly StoreEvent[]): void {
   const review = new Review(view, user, withoutServiceWrites(view, events));
   for (const event of events) checkEvent(review, event);
-  checkTotals(
-    review,
-    events.flatMap((event) => (event.kind === "service" ? changeOfService(event) : [])),
-  );
+  const changes = events.flatMap((event) => (event.kind === "service" ? changeOfService(event) : []));
+  checkTotals(review, changes);
+  checkStoredSize(review, changes);
   review.finish("make this change");
 }
 

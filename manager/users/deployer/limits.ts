@@ -11,15 +11,19 @@ import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { completionsOf, isJob, maxConcurrentOf, replicasOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
-import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../placement/filters.ts";
-import { activeDeploymentSteps } from "../../store/lookups.ts";
+import { activeDeploymentSteps, isOnDownNode, serviceLabelsOf } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";
 import { type SpecChange, isReduction } from "./service-change.ts";
 
 export const NOT_ON_MANAGERS = "node.role!=manager";
+/** Nodes round a smaller limit up to the kernel's minimum quota. */
+const NANO_CPUS_MIN = 10_000_000;
+/** A task keeps running for that long after it has left the totals. */
+const STOP_GRACE_MINUTES_MAX = 10;
 
 interface Measure {
   readonly key: "replicas" | "nanoCpus" | "memoryBytes";
@@ -33,7 +37,8 @@ const MEASURES: readonly Measure[] = [
   { key: "replicas", noun: "replicas", perTask: () => 1, print: String },
   {
     ...{ key: "nanoCpus", noun: "CPUs", print: printCpus },
-    perTask: ({ limits, reservations }) => Math.max(limits.nanoCpus, reservations.nanoCpus),
+    perTask: ({ limits, reservations }) =>
+      Math.max(limits.nanoCpus && NANO_CPUS_MIN, limits.nanoCpus, reservations.nanoCpus),
   },
   {
     ...{ key: "memoryBytes", noun: "memory", print: printBytes },
@@ -50,8 +55,13 @@ export function avoidsManagers({ placement }: NormalizedTaskSpec): boolean {
 
 /** Checks the settings without which the limits would have no effect. */
 export function checkLimitSettings(review: Review, task: NormalizedTaskSpec): void {
-  const { excludeManagers, memoryBytes, nanoCpus } = review.user.spec.limits;
-  const { limits } = task;
+  const { excludeManagers, memoryBytes, nanoCpus, replicas } = review.user.spec.limits;
+  const { container, limits } = task;
+  if (
+    (replicas ?? nanoCpus ?? memoryBytes) !== undefined &&
+    (container.stopGraceMs ?? 0) > STOP_GRACE_MINUTES_MAX * 60_000
+  )
+    review.reject(`the user has limits, so its stop grace period may not exceed ${STOP_GRACE_MINUTES_MAX}m`);
   if (excludeManagers && !avoidsManagers(task))
     review.reject(`the user's tasks may not run on managers, so it needs the constraint ${NOT_ON_MANAGERS}`);
   if (nanoCpus !== undefined && limits.nanoCpus === 0)
@@ -64,12 +74,17 @@ export function checkLimitSettings(review: Review, task: NormalizedTaskSpec): vo
     review.reject("the user's memory is limited, so its swap may not exceed its memory limit");
 }
 
-/** A request in which no service grows always passes. */
+/** A request in which no service grows passes, unless stopping tasks have piled up. */
 export function checkTotals(review: Review, changes: readonly SpecChange[]): void {
   const { user, view } = review;
   for (const measure of MEASURES) {
     const limit = user.spec.limits[measure.key];
-    if (limit === undefined) continue;
+    if (limit === undefined || changes.every((change) => change.after === undefined || isReduction(change))) continue;
+    const stopping = stoppingUse(review, measure);
+    if (stopping > limit)
+      review.reject(
+        `${measure.noun}: the user's tasks that are still stopping total ${measure.print(stopping)}, and the limit is ${measure.print(limit)}: try again when they have stopped`,
+      );
     const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
     const useAfter = ({ after, fallback }: SpecChange): number =>
       after === undefined ? 0 : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task }));
@@ -83,6 +98,16 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
         `${measure.noun}: the user's stacks would total ${measure.print(total)}, and the limit is ${measure.print(limit)}`,
       );
   }
+}
+
+/** They are not part of the total, so that a service at the limit can be updated. */
+function stoppingUse(review: Review, { perTask }: Measure): number {
+  const { view } = review;
+  const stopping = view.tasks
+    .all()
+    .filter(({ desiredState, status }) => !wantsToRun(desiredState) && status.state === TaskState.RUNNING)
+    .filter((task) => !isOnDownNode(view, task) && review.owns({ labels: serviceLabelsOf(view, task) }));
+  return sum(stopping.map(({ spec }) => perTask(spec)));
 }
 
 /** By service name, the most that it uses now or may use without another request. */
@@ -110,7 +135,7 @@ function useOf(view: ReadTx, spec: NormalizedServiceSpec | undefined, { perTask 
 }
 
 /** The most tasks that the spec asks for at once. */
-function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
+export function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
   const concurrent = maxConcurrentOf(spec);
   // A global service counts at least once, because its constraints may match a node later.
   const onNodes = (): number =>
@@ -122,6 +147,6 @@ function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
   return tasks + Math.min(tasks, Math.max(...surges));
 }
 
-function sum(amounts: readonly number[]): number {
+export function sum(amounts: readonly number[]): number {
   return amounts.reduce((total, amount) => total + amount, 0);
 }

@@ -21,8 +21,12 @@ export class StackNames {
     if (!name.startsWith(`${stack}_`)) return `must begin with "${stack}_"`;
     // DNS and the names of secrets ignore case.
     const folded = name.toLowerCase();
+    // A template can continue in any way.
+    const [fixed = ""] = folded.split("{{");
+    const canBeginWith = (prefix: string): boolean =>
+      fixed.startsWith(prefix) || (fixed !== folded && prefix.startsWith(fixed));
     const other = this.#otherStacks().find(
-      (each) => each.length > stack.length && folded.startsWith(`${each.toLowerCase()}_`),
+      (each) => each.length > stack.length && canBeginWith(`${each.toLowerCase()}_`),
     );
     return other === undefined ? undefined : `is reserved for stack ${other}`;
   }

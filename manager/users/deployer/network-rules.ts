@@ -22,7 +22,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE, isOnNetwork } from "../../../proto/model/task/networks.ts";
 import { poolsOf } from "../../addresses/subnets.ts";
 import { DYNAMIC } from "../../allocator/ports.ts";
-import { readsLabels, withServiceName } from "./names.ts";
+import { withServiceName } from "./names.ts";
 import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 
 export const NETWORK_RULES: Rules<NetworkSpec, Scope> = {
@@ -85,7 +85,7 @@ export function checkAttachment(attachment: NetworkAttachmentConfig, scope: Serv
   if (!isOwn && addresses.some((address) => !had.includes(address)))
     review.adminOnly(`a static address on the shared network ${network.name}`);
   const kept = dnsNamesOn(before, target);
-  const added = dnsNamesOn(spec, target).filter((name) => !kept.includes(name) || readsLabels(name));
+  const added = dnsNamesOn(spec, target).filter((name) => !kept.includes(name));
   if (added.length === 0) return;
   const others = review.view.services.all().filter((other) => !review.owns(other.spec));
   if (isOwn && !others.some((other) => isOnNetwork(other.spec.task, target))) return;

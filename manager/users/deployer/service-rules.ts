@@ -17,9 +17,11 @@ import type {
   UpdateConfig,
 } from "../../../proto/gen/specs.ts";
 import { never } from "../../../proto/base/assert.ts";
+import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
 import { checkAttachment, checkPort } from "./network-rules.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
+import { checkTemplates } from "./templates.ts";
 
 /** limits.ts checks the totals. */
 const resources = fields<Resources>({
@@ -41,7 +43,10 @@ const updateConfig = fields<UpdateConfig>({
 const schedule = fields<CronSchedule>({ expression: "any", timeZone: "any", concurrency: "any" });
 
 export const TASK_RULES: Rules<TaskSpec> = {
-  container: fields(CONTAINER_RULES),
+  container: (container, scope) => {
+    applyRules(CONTAINER_RULES, container, scope);
+    checkTemplates(container, scope);
+  },
   limits: resources,
   reservations: resources,
   restart: fields<RestartPolicy>({
@@ -53,7 +58,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
   }),
   placement: fields<Placement>({
     ...{ constraints: "any", maxReplicasPerNode: "any", preferences: "any", platforms: "any" },
-    ...{ strategy: "any", affinities: "any", imagePlatforms: "any" },
+    ...{ strategy: "any", affinities: each(checkAffinity), imagePlatforms: "any" },
   }),
   forceUpdate: "any",
   networks: each(checkAttachment),
@@ -75,6 +80,16 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
 };
+
+/** An anti-affinity also keeps the services that it selects off the task's node. */
+function checkAffinity(written: string, { review }: ServiceScope): void {
+  const { label, text, together, value } = parseAffinity(written);
+  const isOwn =
+    label === undefined
+      ? review.user.spec.stacks.some((stack) => review.names.problem({ name: value, stack }) === undefined)
+      : review.owns({ labels: { [label]: value } });
+  if (!together && !isOwn) review.adminOnly(`the anti-affinity ${text}, which can repel other stacks' services,`);
+}
 
 function checkMode(mode: NonNullable<ServiceSpec["mode"]>, scope: ServiceScope): void {
   switch (mode.$case) {

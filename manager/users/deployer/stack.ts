@@ -27,6 +27,7 @@ import { confine } from "./confine.ts";
 import { checkTotals } from "./limits.ts";
 import { Review } from "./review.ts";
 import { type SpecChange, changeOfService } from "./service-change.ts";
+import { checkStoredSize } from "./stored-size.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -109,6 +110,7 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
     }
   }
   checkTotals(review, changes);
+  checkStoredSize(review, changes);
   review.finish(`deploy stack ${draft.stack}`);
 }
 

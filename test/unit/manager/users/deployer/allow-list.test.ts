@@ -101,6 +101,7 @@ const DENIED: readonly (readonly [RegExp, NormalizedServiceSpec])[] = [
     /setting the driver options of volume \/data/,
     volume("", { volumeOptions: { type: "none", o: "bind", device: "/srv" } }),
   ],
+  [/a label in the hostname/, service({ hostname: "{{.Service.Labels.x}}" })],
   [/a label in the mount source/, volume("shop_{{.Service.Labels.x}}")],
   [/a label in the mount source/, mount({ source: '/srv/{{index .Service.Labels "x"}}' })],
   [/"\.\." in the bind mount/, mount({ source: "/srv/../etc" })],

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { CronSchedule_Concurrency, NodeRole, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { Bench, type Fields, assertDenied, replicas, service } from "./support/bench.ts";
 
@@ -97,4 +98,27 @@ test("a user who is excluded from managers gets a constraint, and cannot roll ba
     ["n3", "n3", "n3"],
   );
   await assertDenied(bench.update(service(), { rollbackTo: 1 }), /needs the constraint node.role!=manager/);
+});
+
+test("a CPU limit counts as the kernel's smallest quota", async () => {
+  const bench = await Bench.open();
+  bench.limit({ nanoCpus: 1e9 });
+  await assertDenied(bench.create(service({}, { limits: { nanoCpus: 1e6 } }, replicas(1_000))), /would total 10,/);
+});
+
+test("tasks that do not stop cannot pile up beyond the limit", async () => {
+  const bench = await Bench.open();
+  bench.limit({ replicas: 2 });
+  await assertDenied(bench.create(service({ stopGraceMs: 3_600_000 })), /stop grace period/);
+  bench.fake.fate = ({ status }) => (status.state === TaskState.RUNNING ? status.state : undefined);
+  for (const name of ["shop_a", "shop_b"]) {
+    await bench.create(named(name, 2));
+    bench.until(() => bench.running()[name]?.length === 2);
+    await bench.ci.removeService({ ref: name }, LOCAL);
+    bench.fake.run();
+  }
+  await assertDenied(bench.create(named("shop_c", 2)), /tasks that are still stopping total 4/);
+  bench.fake.fate = () => undefined;
+  bench.fake.settle();
+  await bench.create(named("shop_c", 2));
 });
