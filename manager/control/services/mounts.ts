@@ -40,6 +40,8 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
 /** An admin's deploy must not replace the tasks that a deployer started from the same file. */
 function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
   if (mount.type !== Mount_Type.VOLUME) return mount;
-  const stack = mount.volumeStack ?? earlierVolumeMounts(mount, before)[0]?.volumeStack;
+  // Only an admin can set options, and a node would reject them for a volume that is bound to a stack.
+  const earlier = Object.keys(mount.volumeOptions).length > 0 ? [] : earlierVolumeMounts(mount, before);
+  const stack = mount.volumeStack ?? earlier[0]?.volumeStack;
   return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
 }

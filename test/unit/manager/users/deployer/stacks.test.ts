@@ -118,3 +118,14 @@ test("on a shared network, a service loses its short alias, with a warning", asy
     [[], ["web"]],
   );
 });
+
+test("an admin can give driver options to a volume that a deployer declared", async () => {
+  const bench = await Bench.open();
+  const text = (volume: string): string => `${web("volumes: [data:/data]")}volumes: { data: ${volume} }`;
+  const bound = (): unknown => bench.service("shop_web").spec.task.container.mounts[0]?.volumeStack;
+  await bench.submit(stack(text("{}")));
+  bench.finish();
+  assert.equal(bound(), "shop");
+  await bench.deploy(stack(text("{ driver_opts: { type: tmpfs, device: tmpfs } }")));
+  assert.equal(bound(), undefined);
+});
