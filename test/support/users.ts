@@ -3,7 +3,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import type { ContextFile } from "../../deploy/cli/contexts/file.ts";
 import type { ClusterControl } from "../../manager/control/cluster-control.ts";
-import { type IssuedCredential, UserRole, UserSpec } from "../../proto/gen/users.ts";
+import { type CreateUserRequest, type IssuedCredential, UserRole, UserSpec } from "../../proto/gen/users.ts";
 import { type NormalizedUser, normalizeUser } from "../../proto/model/users/user.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { TlsIdentity } from "../../proto/rpc/tls.ts";
@@ -37,7 +37,7 @@ export function newUserKey(): { readonly publicKey: Buffer; readonly privateKey:
 
 /** With a ManagerGroup: `await group.settle(createTestUser(group.leader().control, { name: "ann", role: "admin" }))`. */
 export async function createTestUser(
-  control: Pick<ClusterControl, "createUser">,
+  control: { createUser(request: CreateUserRequest, options: { signal: AbortSignal }): Promise<IssuedCredential> },
   { lifetimeMs = 0, role, ...rest }: UserSetup,
 ): Promise<TestUser> {
   const { privateKey, publicKey } = newUserKey();

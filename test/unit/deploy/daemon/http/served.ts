@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { ApiServer } from "../../../../../deploy/daemon/http/server/server.ts";
-import type { Backend, Routes } from "../../../../../deploy/daemon/http/route.ts";
+import type { Backend, Route } from "../../../../../deploy/daemon/http/route.ts";
 import { ApiListeners } from "../../../../../deploy/daemon/http/listeners/listeners.ts";
 import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
 import { silentLogger as logger } from "../../../../../proto/base/log.ts";
@@ -20,7 +20,7 @@ export function folderOf(t: TestContext): string {
 
 export async function served(
   t: TestContext,
-  routes: Routes,
+  routes: Readonly<Record<string, Route>>,
   flags: readonly string[] = [],
   parts: object = {},
 ): Promise<{ readonly api: ApiClient; readonly clock: ManualClock }> {

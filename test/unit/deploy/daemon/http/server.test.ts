@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { json, stream } from "../../../../../deploy/daemon/http/server/response.ts";
 import { IDLE_MAX, IDLE_MS } from "../../../../../deploy/daemon/http/server/connections.ts";
 import { BODY_MS } from "../../../../../deploy/daemon/http/server/server.ts";
-import type { Routes } from "../../../../../deploy/daemon/http/route.ts";
+import type { Route } from "../../../../../deploy/daemon/http/route.ts";
 import { aborted } from "../../../../../proto/base/abort.ts";
 import { spinUntil } from "../../../../support/spin-until.ts";
 import { settled } from "../../../../support/manual-clock.ts";
@@ -26,7 +26,7 @@ async function* quiet(signal: AbortSignal): AsyncGenerator<string> {
   yield "";
 }
 
-const ROUTES: Routes = {
+const ROUTES: Readonly<Record<string, Route>> = {
   "GET /things/{ref}": ({ ref, version }) => json({ ref, version }),
   "GET /things/{ref}/filters": ({ query }) => json(query.filters()),
   "POST /things/prune": ({ query }) => json(query.filters()),

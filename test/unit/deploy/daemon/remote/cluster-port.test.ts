@@ -33,6 +33,7 @@ async function splitting(t: TestContext, port: number): Promise<number> {
     far.pipe(near.on("error", () => far.destroy()));
     void once(near, "data").then(async ([hello]: Buffer[]) => {
       if (hello === undefined) return;
+      near.pause();
       for (let at = 0, size = 1; at < hello.length; at += size, size *= 2) {
         far.write(hello.subarray(at, at + size));
         await sleep(3);
