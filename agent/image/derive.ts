@@ -9,6 +9,7 @@ import { spool } from "./archive/archive.ts";
 import type { Descriptor } from "./content.ts";
 import { type ImageRunConfig, parseJson, record, sha256 } from "./image-config.ts";
 import type { StoredImage } from "./store/image-index.ts";
+import { namedRoots } from "./store/image-metadata.ts";
 import type { ImageStorage } from "./store/image-storage.ts";
 import type { ImageIngester } from "./store/ingest.ts";
 import { localOrigin } from "./transfer/local-origin.ts";
@@ -85,7 +86,9 @@ function documentOf(
  * are repacked when the image is sent (sendable.ts).
  */
 export function layersOf(base: StoredImage, { content }: ImageStorage): readonly Descriptor[] {
-  const forms = base.roots.filter(({ config }) => config.digest === base.id).map(({ layers }) => layers);
+  const forms = namedRoots(base)
+    .filter(({ config }) => config.digest === base.id)
+    .map(({ layers }) => layers);
   const layers = forms.findLast((form) => form.every(({ digest }) => content.has(digest))) ?? forms[0];
   if (layers === undefined)
     return base.document.diffIds.map((digest) => ({

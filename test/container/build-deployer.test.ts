@@ -3,12 +3,14 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { type BuildRequest, RestrictedImages } from "../../agent/index.ts";
+import { type BuildRequest, RestrictedImages, Transfers } from "../../agent/index.ts";
 import { CACHE_FIELD } from "../../agent/builder/cache/remote.ts";
 import type { GateDeps } from "../../deploy/daemon/access/deps.ts";
 import { restrictLocalImages } from "../../deploy/daemon/access/images/local.ts";
+import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { imageRightsOf } from "../../manager/users/images/rights.ts";
 import { systemClock as clock } from "../../proto/base/clock.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
 import { BASE, type Built, openBuildNode } from "../build/support/node.ts";
@@ -16,7 +18,14 @@ import { memoryStore } from "../support/cluster-state.ts";
 import { LOCAL } from "../support/network-control.ts";
 import { testClient } from "../support/registry/client.ts";
 import { startMockRegistry } from "../support/registry/mock-registry.ts";
-import { TYPES, partOf, referenceTo, sampleImage } from "../support/registry/sample-image.ts";
+import {
+  type SampleImage,
+  type SamplePart,
+  TYPES,
+  partOf,
+  referenceTo,
+  sampleImage,
+} from "../support/registry/sample-image.ts";
 
 const node = await openBuildNode("deployer");
 const registry = await startMockRegistry();
@@ -152,6 +161,62 @@ test("lists, inspects, resolves, tags, pushes and removes only what is the deplo
   for (const ref of ["bank-api", BASE, bank.id])
     await assert.rejects(local.removeImage({ ref, force: false }, LOCAL), denial);
   assert.deepEqual((await local.removeImage({ ref: own, force: false }, LOCAL)).untagged, [own]);
+});
+
+/** Puts an image in the registry that also refers to bank's manifest, which the registry does not have. */
+async function serveWithBank(name: string, own: SampleImage, as: "entry" | "layer"): Promise<SamplePart> {
+  const { digest } = await node.images.inspect("bank-api");
+  const { bytes, mediaType } = await node.images.manifest(digest);
+  const other = { mediaType, digest, size: bytes.length };
+  const platform = { os: "linux", architecture: HOST_ARCHITECTURE };
+  const manifests = [
+    { ...referenceTo(own.root), platform },
+    { ...other, platform: { ...platform, variant: "v9" } },
+  ];
+  const layers = [{ ...other, mediaType: TYPES.layer }];
+  const [type, fields] =
+    as === "entry"
+      ? [TYPES.index, { manifests }]
+      : [TYPES.manifest, { config: referenceTo(own.blobs[0] ?? assert.fail()), layers }];
+  const root = partOf(type, Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType: type, ...fields })));
+  registry.content.add(name, "1", { root, manifests: [own.root, root], blobs: own.blobs });
+  return root;
+}
+
+test("an index that lists a private image for another platform does not make it a base image", async () => {
+  const own = sampleImage({ content: "index", architecture: "s390x" });
+  await serveWithBank("index", own, "entry");
+  await buildAs("shop", `FROM ${registry.host}/index:1`, { output: { kind: "cache" } });
+  const from = `FROM --platform=linux/${HOST_ARCHITECTURE}/v9 ${registry.host}/index@${own.root.digest} AS other`;
+  await assert.rejects(buildAs("shop", `${from}\nFROM scratch\nCOPY --from=other /pin /`), /\/pin.*not found/);
+});
+
+test("a private manifest that is listed as a layer is neither stored in a build nor pushed", async () => {
+  const layers = [writeTar([{ path: "known", data: Buffer.from("layer") }])];
+  registry.content.add("known", "1", sampleImage({ layers }));
+  await buildAs("shop", `FROM ${registry.host}/known:1`);
+  await serveWithBank("layer", sampleImage({ layers, config: { User: "other" } }), "layer");
+  const restriction = { cacheScope: "shop", images: imagesOf("shop", `build=${registry.host}/*`) };
+  const output = { kind: "image", tags: [`${registry.host}/out:1`], pushes: true } as const;
+  await assert.rejects(buildAs("shop", `FROM ${registry.host}/layer:1`, { restriction, output }), /is not the layer/);
+});
+
+test("a pull by digest changes neither the digest of a tagged image nor what a push or a build takes from it", async () => {
+  const own = sampleImage({ content: "shared" });
+  const name = `${registry.host}/shared:1`;
+  registry.content.add("shared", "1", own);
+  const { client } = testClient();
+  const transfers = new Transfers({ images: node.images, registries: client });
+  const pull = (reference: string): Promise<unknown> =>
+    Array.fromAsync(transfers.pull({ reference, login: undefined, allTags: false, platform: "" }, LOCAL.signal));
+  await pull(`${registry.host}/early@${(await serveWithBank("early", own, "entry")).digest}`);
+  await pull(name);
+  await pull(`${registry.host}/late@${(await serveWithBank("late", own, "layer")).digest}`);
+  const parts = own.blobs.map(({ digest }) => digest);
+  assert.equal((await node.images.inspect(name)).digest, own.root.digest);
+  assert.equal((await node.images.outgoing(name, LOCAL.signal)).root.digest, own.root.digest);
+  const { blobs } = await node.images.outgoing((await node.build(`FROM ${name}\nLABEL d=1`)).id, LOCAL.signal);
+  assert.deepEqual(blobs.map(({ descriptor }) => descriptor.digest).slice(1), parts.slice(1));
 });
 
 test("a tag keeps its stacks through a restart, until it moves to another image", async () => {

@@ -91,8 +91,10 @@ async function find(job: Job, lookup: Lookup): Promise<LeasedImage | undefined> 
     return lease.image(ref);
   }
   const fallback = mustPull ? undefined : local;
+  // Only this digest was verified for a deployer. The local copy may have come with an index that lists anything.
+  const index = request.restriction !== undefined && reference !== undefined ? undefined : fallback?.index;
   try {
-    const other = await slots.run(() => borrow(job, lookup, fallback?.index), signal);
+    const other = await slots.run(() => borrow(job, lookup, index), signal);
     return other !== undefined && runsOn(other.platform, platform) ? other : (fallback ?? other);
   } catch (error) {
     // Files can be copied from an image of any platform.

@@ -6,7 +6,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { Origin } from "../../image/content.ts";
 import { matchingPlatforms, runsOn } from "../../image/platform.ts";
-import type { BuiltImage } from "../../image/store/build-store.ts";
+import type { BuiltImage, Layers } from "../../image/store/build-store.ts";
 import { registryOrigin } from "../../image/transfer/registry-access.ts";
 import type { StepOutcome } from "../cache/keys.ts";
 import { exportCache } from "../cache/remote.ts";
@@ -39,6 +39,7 @@ export async function exportBuild(job: Job, built: Built): Promise<string> {
     const layers = to.isAll
       ? built.results.layers
       : built.solved.flatMap(({ state }) => state.history).flatMap(({ result }) => result?.layer ?? []);
+    await checkLayers(job, layers);
     await exportCache(job, to, { outcomes: outcomesOf(built), layers });
   }
   return imageId;
@@ -52,6 +53,7 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
       shown.warn(`${mismatch(target.image, platform)}, so the result contains programs for another platform`);
   const images = imagesOf(job, solved, outcomesOf(built));
   await completeLayers(job, images, shown);
+  for (const { layers } of images) await checkLayers(job, layers);
   shown.report({ text: "exporting layers", isDone: true });
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");
   const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags) };
@@ -66,6 +68,11 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
     shown.report({ text: `naming to ${fullReference(parseImageReference(name))}`, isDone: true });
   }
   return id;
+}
+
+/** The blobs that a deployer's base images and caches name would otherwise leave the node with the next push. */
+async function checkLayers({ lease, request, signal }: Job, layers: Layers): Promise<void> {
+  if (request.restriction !== undefined) await lease.check(layers, signal);
 }
 
 async function completeLayers(job: Job, images: readonly BuiltImage[], shown: StepReporter): Promise<void> {

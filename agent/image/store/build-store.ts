@@ -12,6 +12,7 @@ import { LAYERS_MAX, chainIds, sha256 } from "../image-config.ts";
 import type { StoredImage } from "./image-index.ts";
 import type { ImageStorage, RetainedLayer } from "./image-storage.ts";
 import type { ImageIngester, IngestRequest } from "./ingest.ts";
+import { LayerCheck } from "./layer-check.ts";
 import { manifestFor, underIndex } from "./multi-platform.ts";
 import { type Platform, configPlatform } from "../platform.ts";
 import { type MakeRoom, fetchImage } from "../transfer/fetch-image.ts";
@@ -57,14 +58,16 @@ interface BuildStoreDeps {
 
 export class BuildStore {
   readonly #store: BuildStoreDeps;
+  readonly #check: LayerCheck;
 
   constructor(store: BuildStoreDeps) {
     this.#store = store;
+    this.#check = new LayerCheck(store.storage.content);
   }
 
   async lease(signal: AbortSignal): Promise<LayerLease> {
     await this.#store.storage.recovered(signal);
-    return new LayerLease(this.#store);
+    return new LayerLease(this.#store, this.#check);
   }
 
   /** The size of the blob plus that of the unpacked layer. */
@@ -96,9 +99,11 @@ export class LayerLease implements AsyncDisposable {
   readonly #unpins: (() => void)[] = [];
   readonly #digests = new Set<string>();
   readonly #bases: StoredImage[] = [];
+  readonly #check: LayerCheck;
   #hasWritten = false;
 
-  constructor(store: BuildStoreDeps) {
+  constructor(store: BuildStoreDeps, check: LayerCheck) {
+    this.#check = check;
     this.#store = store;
     this.#storage = store.storage;
   }
@@ -214,6 +219,11 @@ export class LayerLease implements AsyncDisposable {
       }
     }
     return true;
+  }
+
+  /** Throws unless each layer's blob is stored and has the layer's content. */
+  async check(layers: Layers, signal: AbortSignal): Promise<void> {
+    for (const layer of layers) await this.#check.check(layer, signal);
   }
 
   /** Adds an image to the store. */

@@ -23,6 +23,8 @@ export interface ImageRoot {
   readonly repositories: readonly string[];
   /** Whether one of those repositories is known to have it. The image may have come entirely from other nodes. */
   readonly isInRegistry: boolean;
+  /** It was only ever pulled by digest. Any deployer can add such a root to an image whose config they know. */
+  readonly isByDigest?: boolean | undefined;
 }
 
 /** By tag, the stacks whose deployers may use it (proto/model/users/images.ts). */
@@ -94,6 +96,12 @@ export class MetadataFile {
 /** Returns all content needed to send an image exactly as it was received. */
 export function contentOf(root: ImageRoot): readonly Descriptor[] {
   return [...root.manifests, root.config, ...root.layers, ...root.beside];
+}
+
+/** The roots that the image's tags stand for, and that pushes and builds may use. */
+export function namedRoots({ roots }: ImageMetadata): readonly ImageRoot[] {
+  const named = roots.filter(({ isByDigest }) => isByDigest !== true);
+  return named.length > 0 ? named : roots;
 }
 
 /** One entry for each digest that a service can pin the image by. */

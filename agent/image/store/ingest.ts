@@ -103,6 +103,7 @@ export class ImageIngester {
       beside: arrival.beside,
       repositories: arrival.repositories,
       isInRegistry: false,
+      ...(isLocal || tags.length > 0 ? {} : { isByDigest: true }),
     };
     const all = [...documents, chosen.config, ...chosen.layers, ...arrival.beside].map(({ digest }) => digest);
     try {

@@ -14,7 +14,7 @@ export type ImageMatch =
   | { readonly kind: "digest"; readonly image: StoredImage; readonly digest: string; readonly repository?: string }
   | { readonly kind: "id"; readonly image: StoredImage };
 
-/** Limit on the digests recorded for one image. A tag that is pushed again every day keeps adding some. */
+/** Limit on the digests of each kind recorded for one image. A tag that is pushed again every day keeps adding some. */
 const ROOTS_MAX = 20;
 const ID = /^(?:sha256:)?([0-9a-f]{64})$/;
 const ID_PREFIX = /^(?:sha256:)?([0-9a-f]{1,64})$/;
@@ -100,9 +100,11 @@ export function withTags(
   }
   const own = next.get(image.id);
   const kept = Object.entries(own?.tagStacks ?? {}).filter(([tag]) => images.get(image.id)?.tags.includes(tag));
+  const roots = mergedRoots([...image.roots, ...(own?.roots ?? [])]);
   return next.set(image.id, {
     ...image,
-    roots: mergedRoots([...image.roots, ...(own?.roots ?? [])]),
+    // A tag stands for the first root from now on.
+    roots: tags.length > 0 && roots[0]?.isByDigest === true ? roots.with(0, { ...roots[0], isByDigest: false }) : roots,
     tags: [...new Set([...(own?.tags ?? []), ...tags])].sort(),
     pulledTags: [...others(own?.pulledTags ?? []), ...(from === "registry" ? tags : [])],
     tagStacks: { ...Object.fromEntries(kept), ...tagStacks },
@@ -137,10 +139,11 @@ export function withPushed(
   return new Map(images).set(image.id, { ...image, roots, pulledTags });
 }
 
-/** Merges duplicate roots, combining their known locations. */
+/** Merges duplicate roots, combining their known locations. Those pulled by digest neither precede nor evict others. */
 function mergedRoots(roots: readonly ImageRoot[]): readonly ImageRoot[] {
   const merged = new Map<string, ImageRoot>();
-  for (const root of roots) {
+  const isByDigest = (root: ImageRoot): boolean => root.isByDigest === true;
+  for (const root of roots.toSorted((a, b) => Number(isByDigest(a)) - Number(isByDigest(b)))) {
     const key = `${root.manifests[0]?.digest} ${root.manifests.at(-1)?.digest}`;
     const known = merged.get(key);
     merged.set(key, {
@@ -149,7 +152,8 @@ function mergedRoots(roots: readonly ImageRoot[]): readonly ImageRoot[] {
       isInRegistry: root.isInRegistry || known?.isInRegistry === true,
     });
   }
-  return [...merged.values()].slice(0, ROOTS_MAX);
+  const all = [...merged.values()];
+  return [false, true].flatMap((kind) => all.filter((root) => isByDigest(root) === kind).slice(0, ROOTS_MAX));
 }
 
 export interface Removal {

@@ -6,7 +6,7 @@ import { decompress, gzip, removeTree } from "../../../native/index.ts";
 import { synthesizeManifest } from "../archive/images.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import { parseJson, record } from "../image-config.ts";
-import type { ImageRoot } from "../store/image-metadata.ts";
+import { type ImageRoot, namedRoots } from "../store/image-metadata.ts";
 import type { StoredImage } from "../store/image-index.ts";
 import type { ImageStorage } from "../store/image-storage.ts";
 import { withTags } from "../store/naming.ts";
@@ -36,7 +36,7 @@ export async function sendable(
   return storage.alone(`pack ${image.id}`, async () => {
     await storage.recovered(signal);
     // An earlier call may have packed it.
-    const { roots } = storage.images.get(image.id) ?? image;
+    const roots = namedRoots(storage.images.get(image.id) ?? image);
     const complete = roots.filter((root) => root.layers.every(({ digest }) => canBeRead(sender, root, digest)));
     const fine = complete.find(
       ({ layers }) => to === "archive" || layers.every(({ mediaType }) => isForRegistries(mediaType)),

@@ -12,13 +12,31 @@ import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { nameOf } from "./deployed.ts";
 
+/** Docker Hub's official images whose names have the form STACK-NAME. A local tag would hide them from everybody. */
+const OFFICIAL_IMAGES: ReadonlySet<string> = new Set([
+  "api-firewall",
+  "buildpack-deps",
+  "eclipse-mosquitto",
+  "eclipse-temurin",
+  "express-gateway",
+  "hello-seattle",
+  "hello-world",
+  "ibm-semeru-runtimes",
+  "mongo-express",
+  "nats-streaming",
+  "open-liberty",
+  "php-zendserver",
+  "rakudo-star",
+  "websphere-liberty",
+]);
+
 /**
  * The user's stack that the image is named after, as Compose names a build. "shop-eu-web" belongs to shop-eu if that
  * stack exists or has a deployer, and otherwise to shop. A name with a slash is a registry's or a Docker Hub account's.
  */
 export function namingStack(view: ReadTx, user: NormalizedUser, image: string): string | undefined {
   const { value: repository } = imageGrant(image);
-  if (repository.includes("/")) return undefined;
+  if (repository.includes("/") || OFFICIAL_IMAGES.has(repository)) return undefined;
   const stacks = [
     ...user.spec.stacks,
     ...view.users.all().flatMap(({ spec }) => spec.stacks),

@@ -21,6 +21,13 @@ test("STACK-NAME needs no grant, unless a stack with a longer name owns it", asy
     assert.throws(() => claim(`${name}:1`), { code: "PermissionDenied", message: new RegExp(`grant build=${name};`) });
 });
 
+test("the name of an official image needs a grant, whatever the stack is called", async () => {
+  const { bench, claim } = await open();
+  bench.changeUser({ stacks: ["eclipse"] });
+  assert.deepEqual(claim("eclipse-web:21"), ["eclipse"]);
+  assert.throws(() => claim("eclipse-temurin:21"), /grant build=eclipse-temurin;/);
+});
+
 test("no grant overwrites a tag that was loaded or that belongs to an admin or another stack", async () => {
   const { bench, claim } = await open("build=*");
   assert.deepEqual(claim("shop-web:1", ["shop"]), ["shop"]);
