@@ -29,7 +29,10 @@ export function isGranted({ spec }: NormalizedUser, { kind, value }: Grant): boo
   return spec.allow.some((text) => {
     if (!text.startsWith(`${kind}=`)) return false;
     const pattern = text.slice(kind.length + 1);
-    if (kind === "port" && pattern !== "*") return isInPortRange(value, pattern);
+    if (pattern === "*") return true;
+    if (kind === "port") return isInPortRange(value, pattern);
+    // "shop-*" must not name every registry whose host begins that way.
+    if ((kind === "image" || kind === "build") && value.includes("/") && !pattern.includes("/")) return false;
     return pattern.endsWith("*") ? value.startsWith(pattern.slice(0, -1)) : value === pattern;
   });
 }
