@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Agent } from "../../../agent/agent.ts";
 import { Dispatcher } from "../../../manager/dispatcher/dispatcher.ts";
 import { StreamBroker } from "../../../manager/dispatcher/stream-broker.ts";
@@ -94,7 +95,11 @@ async function withCluster(body: (cluster: Cluster) => Promise<void>): Promise<v
       broker: () => required(manager).broker,
       task: (name) => store.view().tasks.get(taskId(name)),
       reach: async (condition) => {
-        for (let round = 0; round < 2_000 && !condition(); round += 1) await clock.advance(50);
+        for (let round = 0; round < 2_000 && !condition(); round += 1) {
+          await clock.advance(50);
+          // The journal is on a real disk, which needs real time before the simulated time runs out.
+          if (round >= 1_800) await sleep(25);
+        }
         assert.ok(condition(), `not reached: ${String(condition)}`);
       },
     });
