@@ -18,7 +18,10 @@ const LOGIN = ["-u", "anna", "--password-stdin", registry.host];
 /** Runs on the worker, with a credential store of its own. */
 function ci(words: readonly string[], input?: string): Promise<Ran> {
   const env = { TSSWARM_CONTEXT_DATA, DOCKER_CONFIG: `${lab.scratch}/ci` };
-  return lab.on("w1", ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, ...words], { env, input });
+  return lab.on("w1", ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...words], {
+    env,
+    input,
+  });
 }
 
 function deploy(service: object, ...flags: string[]): Promise<Ran> {
