@@ -2,10 +2,11 @@
 // identifies a node. Each certificate is valid for one side of a connection, so a user cannot pose as a manager either.
 
 import "reflect-metadata";
-import { type KeyObject, createHash, createPublicKey, webcrypto } from "node:crypto";
+import { type KeyObject, createPublicKey, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { UserCa } from "../../proto/gen/users.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { normalizeHost } from "../../proto/model/users/endpoints.ts";
@@ -43,7 +44,7 @@ export class UserAuthority {
     }
     const isCanonical = key.export({ format: "der", type: "spki" }).equals(publicKey);
     if (key.asymmetricKeyDetails?.namedCurve !== "prime256v1" || !isCanonical) throw invalid();
-    return createHash("sha256").update(publicKey).digest("hex");
+    return sha256Hex(publicKey);
   }
 
   /** Returns a user's certificate in PEM. `publicKey` must have passed `keyHash`. */

@@ -5,6 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { authorOf } from "../control/author.ts";
 import type { Store } from "../store/store.ts";
+import { withUpdate } from "../store/with-update.ts";
 
 type Handler = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 
@@ -17,13 +18,7 @@ export function authoredStore(store: Store, leaderId: string): Store {
     const context = calls.getStore();
     return store.update(write, { author: context && authorOf(store.view(), context, members) });
   };
-  return new Proxy(store, {
-    get(target, name): unknown {
-      if (name === "update") return update;
-      const member: unknown = Reflect.get(target, name);
-      return typeof member === "function" ? member.bind(target) : member;
-    },
-  });
+  return withUpdate(store, update);
 }
 
 export function withAuthors<H extends object>(handlers: H): H {

@@ -3,14 +3,13 @@
 
 import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import type { NodeCaService } from "../../proto/gen/ca.ts";
-import type { ControlService } from "../../proto/gen/control.ts";
+import { ControlService } from "../../proto/gen/control.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
 import type { NetworksService } from "../../proto/gen/networks.ts";
 import type { RaftMembershipService, RaftService } from "../../proto/gen/raft.ts";
 import type { CallerKind } from "../../proto/rpc/caller.ts";
-import type { Access } from "../../proto/rpc/server.ts";
-import { CONTROL_PERMISSIONS } from "../users/permissions.ts";
+import { type Access, sameAccess } from "../../proto/rpc/server.ts";
 
 /** A user's call arrives only forwarded by a manager, and then needs its permission (users/permissions.ts). */
 const OPERATORS: readonly CallerKind[] = ["local", "user", "manager"];
@@ -30,9 +29,7 @@ interface AccessTable {
 }
 
 export const ACCESS: AccessTable = {
-  control: Object.fromEntries(
-    Object.keys(CONTROL_PERMISSIONS).map((name) => [name, OPERATORS]),
-  ) as Access<ControlService>,
+  control: sameAccess(ControlService, OPERATORS),
   dispatcher: {
     session: NODES,
     heartbeat: NODES,

@@ -4,6 +4,7 @@
 import { childSignal } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { onEachRequest } from "../../proto/rpc/each-request.ts";
 import type { CallOptions, Client, Handlers, Service } from "../../proto/rpc/methods.ts";
 import type { KnownLeader, LeaderLocator } from "../leader/locator.ts";
 import type { LeaderServices } from "../leader/services.ts";
@@ -183,17 +184,7 @@ class LeaderProxy<S extends Service> {
   #checked(name: string, input: unknown, leader: Member): unknown {
     const { checkPassed, service } = this.#options;
     if (checkPassed === undefined || service[name]?.requestStream !== true) return input;
-    const source = (input as AsyncIterable<unknown>)[Symbol.asyncIterator]();
-    // A generator's `return` would wait for a pending message and leave the source open, so this is a plain iterator.
-    const checked: AsyncIterator<unknown> = {
-      next: async () => {
-        const next = await source.next();
-        if (next.done !== true) checkPassed({ name, request: next.value }, leader);
-        return next;
-      },
-      return: async () => (await source.return?.()) ?? { done: true, value: undefined },
-    };
-    return { [Symbol.asyncIterator]: () => checked };
+    return onEachRequest(input as AsyncIterable<unknown>, (request) => checkPassed({ name, request }, leader));
   }
 
   /** Waits for a ready connection. A failure up to this point cannot have changed anything. */

@@ -1,8 +1,9 @@
 // Identifies a user by the certificate of their connection. Whether that user still exists is checked afterwards.
 
-import { X509Certificate, createHash } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
 import type { UserCaller } from "./api.ts";
 
@@ -22,9 +23,7 @@ export function certifiedUser(socket: TLSSocket, caPem: string): CertifiedUser {
   const caller: UserCaller = {
     kind: "user",
     name: sanitizeUserName(/^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? ""),
-    keyHash: createHash("sha256")
-      .update(certificate.publicKey.export({ format: "der", type: "spki" }))
-      .digest("hex"),
+    keyHash: sha256Hex(certificate.publicKey.export({ format: "der", type: "spki" })),
     addr: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
   };
   if (socket.authorized) return { caller, problem: undefined };

@@ -39,7 +39,7 @@ export function checkService(review: Review, change: SpecChange, planned: ReadTx
     applyRules(SERVICE_RULES, spec, { review, stack, planned, spec, before });
     checkLimitSettings(review, spec.task);
     try {
-      checkImages(review.original, review.user, { stack, spec });
+      checkImages(review.original, review.user, spec);
     } catch (error) {
       if (!isSwarmError(error, "PermissionDenied")) throw error;
       review.reject(error.message.replace(/^user \S+ \(\w+\)/, "the user"));

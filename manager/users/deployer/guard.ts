@@ -7,6 +7,7 @@ import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store, StoreEvent } from "../../store/store.ts";
 import { PENDING_VERSION } from "../../store/transaction.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { withUpdate } from "../../store/with-update.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { checkTotals } from "./limits.ts";
 import { Review } from "./review.ts";
@@ -21,13 +22,7 @@ export function guardedStore(store: Store, user: NormalizedUser): Store {
       checkWrites(tx, user, tx.eventsSince(mark));
       return result;
     }, origin);
-  return new Proxy(store, {
-    get(target, name): unknown {
-      if (name === "update") return update;
-      const member: unknown = Reflect.get(target, name);
-      return typeof member === "function" ? member.bind(target) : member;
-    },
-  });
+  return withUpdate(store, update);
 }
 
 /** Throws PermissionDenied unless the user may make all of these changes. */

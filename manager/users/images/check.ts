@@ -11,11 +11,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { isDeployed } from "./deployed.ts";
 
 /** Throws PermissionDenied. Any of the user's stacks counts, because they can read the images of all of them. */
-export function checkImages(
-  view: ReadTx,
-  user: NormalizedUser,
-  { spec }: { readonly stack: string | undefined; readonly spec: NormalizedServiceSpec },
-): void {
+export function checkImages(view: ReadTx, user: NormalizedUser, spec: NormalizedServiceSpec): void {
   const isUnverified = (image: ServiceImage): boolean =>
     imageDigestOf(image) === undefined && !isDeployed(view, user, image);
   for (const { image } of imagesOf(spec.task.container).filter(isUnverified))

@@ -5,6 +5,7 @@ import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { onEachRequest } from "../../../../proto/rpc/each-request.ts";
 import type { GateDeps } from "../deps.ts";
 
 /** Passes the client's frames on. */
@@ -21,22 +22,13 @@ export function auditedExec(
         return ref;
       },
     );
-  const source = frames[Symbol.asyncIterator]();
   let isFirst = true;
-  // A generator's `return` would wait for a pending frame, so this is a plain iterator.
-  const audited: AsyncIterator<StreamFrame> = {
-    next: async () => {
-      const next = await source.next();
-      const frame = next.done === true || !isFirst ? undefined : next.value.frame;
-      isFirst = false;
-      if (frame?.$case === "open") {
-        const { kind, taskId } = frame.value;
-        const program = kind?.$case === "exec" ? (kind.value.args[0] ?? "") : undefined;
-        await audit.exec(context.caller, `task ${await nameOf(taskId)}`, program);
-      }
-      return next;
-    },
-    return: async () => (await source.return?.()) ?? { done: true, value: undefined },
-  };
-  return { [Symbol.asyncIterator]: () => audited };
+  return onEachRequest(frames, async ({ frame }) => {
+    if (!isFirst) return;
+    isFirst = false;
+    if (frame?.$case !== "open") return;
+    const { kind, taskId } = frame.value;
+    const program = kind?.$case === "exec" ? (kind.value.args[0] ?? "") : undefined;
+    await audit.exec(context.caller, `task ${await nameOf(taskId)}`, program);
+  });
 }
