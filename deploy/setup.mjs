@@ -31,6 +31,7 @@ const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
 const TEST = [...RUN, "redis-tools", "git", "xz-utils"];
 /** What `npm run package -- --arch arm64` needs on amd64. */
 const CROSS = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"];
+const BROWSER = ["chromium", "fonts-liberation"];
 const POSTGRES_LIBRARIES = ["libpq5", "libicu72", "libxml2", "libreadline8"];
 /** The Debian packages of each profile. `check` stops after the generated code, which is all that static checks need. */
 const PACKAGES = {
@@ -40,7 +41,7 @@ const PACKAGES = {
   unit: [...BUILD, "git", "xz-utils"],
   run: RUN,
   test: TEST,
-  cluster: [...TEST, "python3-docker", "musl-tools", ...POSTGRES_LIBRARIES],
+  cluster: [...TEST, "python3-docker", "musl-tools", ...BROWSER, ...POSTGRES_LIBRARIES],
   network: [...RUN, "wrk", "dbus-daemon", "dbus-system-bus-common", "python3-dbus", "python3-gi", "procps"],
   images: RUN,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
@@ -55,7 +56,7 @@ const PACKAGES = {
     "openssh-client",
     ...POSTGRES_LIBRARIES,
   ],
-  bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
+  bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk", ...BROWSER],
 };
 
 /** Profiles that run no containers, so they need neither root nor kernel features. */
@@ -312,7 +313,9 @@ await complete(
   step({
     name: "bundle",
     inputs: [
-      ...filesBelow(["proto", "native", "manager", "agent", "deploy"], (path) => /\.ts$|\.mjs$/.test(path)),
+      ...filesBelow(["proto", "native", "manager", "agent", "deploy"], (path) =>
+        /\.(tsx?|mjs|css|html|svg)$/.test(path),
+      ),
       ...protos,
       ...nativeSources,
       "package-lock.json",

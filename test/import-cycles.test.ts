@@ -27,7 +27,7 @@ test("the detector reports each cycle, and no file that is merely imported twice
 });
 
 test("source files have no import cycles", () => {
-  const sources = readSources(/^(?!test\/|proto\/gen\/).*\.ts$/);
+  const sources = readSources(/^(?!test\/|proto\/gen\/).*\.tsx?$/);
   const cycles = findCycles(new Map(sources.map(({ path, imports }) => [path, imports])));
   assert.ok(cycles.length === 0, `import cycles (move the shared code to its own file):\n${cycles.join("\n")}`);
 });

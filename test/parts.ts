@@ -114,7 +114,7 @@ export const PARTS: readonly Part[] = [
   {
     kind: "tool",
     name: "types",
-    command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy"],
+    command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy", "deploy/dashboard/web"],
     lane: "shared",
     isQuick: true,
   },

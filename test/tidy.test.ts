@@ -31,6 +31,10 @@ const WAITING = {
   code: /\basync(?:\s*[(*]|\s+[#\w$]+)|\bawait\b|\bPromise\b/,
   because: "this layer must be synchronous",
 };
+const MARKUP = {
+  code: /innerHTML|outerHTML|insertAdjacentHTML/i,
+  because: "names, labels and logs must stay text",
+};
 const PURE = [CLOCK, RANDOM, WAITING];
 
 const LAYERS: readonly Layer[] = [
@@ -251,6 +255,31 @@ const LAYERS: readonly Layer[] = [
     packages: /^(node:|commander)/,
   },
   {
+    name: "deploy/dashboard/api",
+    files: /^deploy\/dashboard\/api\//,
+    may: /^proto\/base\/errors\.ts$/,
+    packages: NONE,
+  },
+  {
+    name: "deploy/dashboard/web",
+    files: /^deploy\/dashboard\/web\//,
+    may: /^(deploy\/dashboard\/api\/|proto\/base\/(errors|units)\.ts$)/,
+    packages: /^(preact|uplot|@xterm\/)/,
+    forbidden: [MARKUP],
+  },
+  {
+    name: "deploy/dashboard/server",
+    files: /^deploy\/dashboard\//,
+    may: /^(proto\/|deploy\/(cli|docker|version|dashboard\/api)\b)/,
+    packages: /^(ws$|commander|node:)/,
+  },
+  {
+    name: "deploy/cli/dashboard",
+    files: /^deploy\/cli\/dashboard\//,
+    may: /^(proto\/|deploy\/(cli|lab|dashboard\/server)\/)/,
+    packages: /^(commander|node:)/,
+  },
+  {
     name: "deploy/cli",
     files: /^deploy\/cli\//,
     may: /^(proto\/|deploy\/(cli|lab|packaging\/demo-image|version|docker)\b)/,
@@ -278,11 +307,11 @@ const LAYERS: readonly Layer[] = [
  * imported by a test does not count.
  */
 const PROGRAMS =
-  /^(deploy\/(cli\/(start|main)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|packaging\/dashboard|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|sim\/main\.ts)$/;
 
-const sources = readSources(/\.ts$/).filter((file) => !file.path.startsWith("proto/gen/"));
+const sources = readSources(/\.tsx?$/).filter((file) => !file.path.startsWith("proto/gen/"));
 
 function layerOf(path: string): Layer | undefined {
   return LAYERS.find((layer) => layer.files.test(path));
@@ -348,7 +377,7 @@ test("only the CLI's client connects to the daemon", () => {
 });
 
 test("no file is longer than 500 lines", () => {
-  const long = [...sources, ...readSources(/\.[ch]$/)].filter((file) => file.lines > 500);
+  const long = [...sources, ...readSources(/\.(c|h|css)$/)].filter((file) => file.lines > 500);
   assert.deepEqual(
     long.map((file) => `${file.path}: ${file.lines} lines; split it by concept`),
     [],
@@ -415,7 +444,7 @@ test("no file contains a host-specific path or an unfinished-work marker", () =>
     ["TO", "DO"].join(""),
     ["FIX", "ME"].join(""),
   ];
-  const named = readSources(/\.(ts|mjs|c|h|md|json|proto|sh)$|Makefile$|^deploy\/bin\//)
+  const named = readSources(/\.(tsx?|css|mjs|c|h|md|json|proto|sh)$|Makefile$|^deploy\/bin\//)
     .filter((file) => file.path !== "package-lock.json")
     .flatMap((file) =>
       words.filter((word) => file.text.includes(word)).map((word) => `${file.path}: contains "${word}"`),

@@ -120,6 +120,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
+    name: "dashboard",
+    description: "Open the web dashboard",
+    load: async () => (await import("./dashboard/dashboard.ts")).addDashboard,
+  },
+  {
     name: "audit",
     description: "Show who ran commands in containers, and which requests were denied",
     load: async () => (await import("./system/audit.ts")).addAudit,

@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { rmSync, renameSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { bundleDashboard } from "./dashboard.ts";
 import { ROOT, addTargetFiles, hostTarget } from "./target.ts";
 
 const STAGING = join(ROOT, "dist.new");
@@ -22,7 +23,8 @@ const COMMON = {
   bundle: true,
   platform: "node",
   target: "node24",
-  external: ["koffi"],
+  // The last two are optional add-ons of ws.
+  external: ["koffi", "bufferutil", "utf-8-validate"],
   sourcemap: "linked",
   sourcesContent: false,
   legalComments: "none",
@@ -89,6 +91,7 @@ await build({
   lineLimit: 200,
 });
 compileCommand();
+await bundleDashboard(join(STAGING, "dashboard"));
 await addTargetFiles(STAGING, hostTarget());
 // Swaps by renaming, so that a CLI that starts meanwhile never sees a partial bundle. dist/ is missing only between the
 // two renames.

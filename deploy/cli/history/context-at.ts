@@ -21,7 +21,7 @@ export async function contextAt(present: Context, at: string): Promise<Pick<Cont
   };
 }
 
-function controlAt(local: Client<LocalService>, atMs: number): Client<ControlService> {
+export function controlAt(local: Client<LocalService>, atMs: number): Client<ControlService> {
   const entries = Object.entries<Method>(ControlService).map(([method, codec]) => {
     async function* stream(requested: never, options: CallOptions): AsyncGenerator {
       const request = codec.requestSerialize(requested);

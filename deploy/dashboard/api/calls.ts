@@ -1,0 +1,25 @@
+// Everything that a page can request from the server, by name.
+
+import type { ActionStreams, ActionViews } from "./actions.ts";
+import type { NodeViews } from "./nodes.ts";
+import type { OverviewViews } from "./overview.ts";
+import type { ResourceStreams, ResourceViews } from "./resources.ts";
+import type { ServiceViews } from "./services.ts";
+import type { StackViews } from "./stacks.ts";
+import type { StatusViews } from "./status.ts";
+import type { TaskStreams, TaskViews } from "./task.ts";
+import type { TimelineStreams, TimelineViews } from "./timeline.ts";
+import type { UsageViews } from "./usage.ts";
+
+export type Views = ActionViews &
+  NodeViews &
+  OverviewViews &
+  ResourceViews &
+  ServiceViews &
+  StackViews &
+  StatusViews &
+  TaskViews &
+  TimelineViews &
+  UsageViews;
+
+export type Streams = ActionStreams & ResourceStreams & TaskStreams & TimelineStreams;

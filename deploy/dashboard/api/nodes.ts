@@ -1,0 +1,3 @@
+// The views of the node pages.
+
+export type NodeViews = Readonly<Record<never, never>>;

@@ -1,0 +1,3 @@
+// The views of the overview page.
+
+export type OverviewViews = Readonly<Record<never, never>>;

@@ -1,0 +1,3 @@
+// The views of resource usage.
+
+export type UsageViews = Readonly<Record<never, never>>;

@@ -1,0 +1,33 @@
+// The handlers of all views and streams. One that is missing here does not compile.
+
+import type { Streams, Views } from "../api/calls.ts";
+import type { StreamHandlers, ViewHandlers } from "./handlers.ts";
+import { ACTION_STREAMS, ACTION_VIEWS } from "./views/actions.ts";
+import { NODE_VIEWS } from "./views/nodes.ts";
+import { OVERVIEW_VIEWS } from "./views/overview.ts";
+import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
+import { SERVICE_VIEWS } from "./views/services.ts";
+import { STACK_VIEWS } from "./views/stacks.ts";
+import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
+import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
+import { USAGE_VIEWS } from "./views/usage.ts";
+
+/** The status view comes from the feed itself, because it must work without the cluster's state. */
+export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
+  ...ACTION_VIEWS,
+  ...NODE_VIEWS,
+  ...OVERVIEW_VIEWS,
+  ...RESOURCE_VIEWS,
+  ...SERVICE_VIEWS,
+  ...STACK_VIEWS,
+  ...TASK_VIEWS,
+  ...TIMELINE_VIEWS,
+  ...USAGE_VIEWS,
+};
+
+export const STREAMS: StreamHandlers<Streams> = {
+  ...ACTION_STREAMS,
+  ...RESOURCE_STREAMS,
+  ...TASK_STREAMS,
+  ...TIMELINE_STREAMS,
+};

@@ -1,0 +1,6 @@
+// Serves the views of resource usage.
+
+import type { UsageViews } from "../../api/usage.ts";
+import type { ViewHandlers } from "../handlers.ts";
+
+export const USAGE_VIEWS: ViewHandlers<UsageViews> = {};

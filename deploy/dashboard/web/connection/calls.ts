@@ -1,0 +1,61 @@
+// Typed access to the server's views and streams.
+
+import { useLayoutEffect, useState } from "preact/hooks";
+import type { Streams, Views } from "../../api/calls.ts";
+import { applyPatch } from "../../api/patch.ts";
+import type { Failure, Params, ViewState } from "../../api/protocol.ts";
+import { usePastTime } from "../router.tsx";
+import { useStore } from "../store.ts";
+import { type Call, connection } from "./connection.ts";
+
+export function useIsConnected(): boolean {
+  return useStore(connection.state).kind === "open";
+}
+
+export interface ViewOptions {
+  /** Ignores the time in the URL. */
+  readonly isLive?: boolean;
+  /** Shows the previous value while other parameters load, as for a search. */
+  readonly keepsValue?: boolean;
+}
+
+/** Follows a view, at the time in the URL. While the page is disconnected or another time loads, the value remains. */
+export function useView<K extends keyof Views>(
+  name: K,
+  params: Views[K]["params"],
+  options: ViewOptions = {},
+): ViewState<Views[K]["value"]> {
+  type State = ViewState<Views[K]["value"]>;
+  const pastMs = usePastTime();
+  const atMs = options.isLive === true ? undefined : pastMs;
+  const isConnected = useIsConnected();
+  const key = JSON.stringify([name, params]);
+  const [shown, setShown] = useState<{ readonly key: string; readonly state: State }>();
+  useLayoutEffect(() => {
+    if (!isConnected) return undefined;
+    let state: unknown;
+    return connection.call({ type: "view", name, params: params as Params, atMs }, (message) => {
+      if (message.type === "patch") setShown({ key, state: (state = applyPatch(state, message.patch)) as State });
+      else if (message.type === "end" && message.error !== undefined && connection.state.get().kind === "open")
+        setShown({ key, state: { error: message.error } });
+    }).close;
+  }, [key, atMs, isConnected]);
+  return (shown?.key === key || options.keepsValue === true ? shown?.state : undefined) ?? {};
+}
+
+export interface StreamListener<Item> {
+  readonly onItem: (item: Item) => void;
+  /** Not called after `close`. */
+  readonly onEnd: (error: Failure | undefined) => void;
+}
+
+export function openStream<K extends keyof Streams>(
+  name: K,
+  params: Streams[K]["params"],
+  { onEnd, onItem }: StreamListener<Streams[K]["item"]>,
+): Call<Streams[K]["input"]> {
+  return connection.call({ type: "stream", name, params: params as Params }, (message) => {
+    if (message.type === "item") onItem(message.value as Streams[K]["item"]);
+    else if (message.type === "end") onEnd(message.error);
+  });
+}

@@ -1,0 +1,7 @@
+// Placeholder.
+
+import type { VNode } from "preact";
+
+export function TimelinePage(): VNode | null {
+  return null;
+}

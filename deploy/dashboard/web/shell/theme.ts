@@ -1,0 +1,15 @@
+// The color theme, which follows the system until the user chooses one.
+
+import { Store } from "../store.ts";
+
+const KEY = "tsswarm.theme";
+const THEMES = ["system", "light", "dark"];
+
+export const theme: Store<string> = new Store("system");
+theme.subscribe((name) => (document.documentElement.dataset["theme"] = name));
+theme.set(localStorage.getItem(KEY) ?? "system");
+
+export function nextTheme(): void {
+  theme.set(THEMES[THEMES.indexOf(theme.get()) + 1] ?? "system");
+  localStorage.setItem(KEY, theme.get());
+}

@@ -1,0 +1,85 @@
+// Opens the dashboard in Debian's Chromium, and checks pages for script errors, foreign requests and accessibility.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { after } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { type Browser, type BrowserContextOptions, type Page, chromium } from "playwright-core";
+import { BIN_DIR } from "../../../../deploy/lab/process.ts";
+
+const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
+export const PHONE = { width: 390, height: 844 } as const;
+
+export interface RunningDashboard {
+  readonly link: string;
+  readonly stop: () => void;
+}
+
+/** Runs a command such as ["dashboard", "--lab", name] until the test file ends, and waits for its sign-in link. */
+export async function startDashboard(
+  words: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<RunningDashboard> {
+  const child = spawn(`${BIN_DIR}/tsswarm`, words, {
+    env: { ...process.env, ...env },
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  const stop = (): void => void child.kill();
+  after(stop);
+  for await (const line of createInterface(child.stdout)) {
+    const link = /http\S+#\S+/.exec(line)?.[0];
+    if (link !== undefined) return { link, stop };
+  }
+  throw new Error("tsswarm dashboard printed no link");
+}
+
+export async function launchBrowser(): Promise<Browser> {
+  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-proxy-server"] });
+  after(() => browser.close());
+  return browser;
+}
+
+const problems = new WeakMap<Page, string[]>();
+
+/** Opens a link in a new browser profile. `page.goto` then takes paths. */
+export async function openPage(browser: Browser, link: string, options: BrowserContextOptions = {}): Promise<Page> {
+  const { origin } = new URL(link);
+  const context = await browser.newContext({ baseURL: origin, viewport: { width: 1360, height: 850 }, ...options });
+  context.setDefaultTimeout(60_000);
+  const page = await context.newPage();
+  const found: string[] = [];
+  problems.set(page, found);
+  page.on("pageerror", (error) => found.push(error.message));
+  page.on("dialog", (dialog) => found.push(`a script opened a dialog: ${dialog.message()}`));
+  page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && found.push(message.text()));
+  page.on("request", (request) => request.url().startsWith(`${origin}/`) || found.push(`requested ${request.url()}`));
+  await page.goto(link);
+  const deadline = performance.now() + 30_000;
+  while ((await page.evaluate(`localStorage.getItem("tsswarm.session")`)) === null) {
+    assert.ok(performance.now() < deadline, "the page did not sign in");
+    await sleep(50);
+  }
+  return page;
+}
+
+const SERIOUS = `axe.run().then(({ violations }) => violations
+  .filter(({ impact }) => impact === "serious" || impact === "critical")
+  .map(({ id, nodes }) => id + ": " + nodes[0].html + " " + nodes[0].failureSummary))`;
+
+/** Checks the current page in the light theme on a desktop, and in the dark theme on a phone. */
+export async function checkPage(page: Page): Promise<void> {
+  const desktop = page.viewportSize() ?? PHONE;
+  if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(AXE);
+  await page.emulateMedia({ colorScheme: "light", reducedMotion: "reduce" });
+  assert.deepEqual(await page.evaluate(SERIOUS), []);
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize(PHONE);
+  assert.deepEqual(await page.evaluate(SERIOUS), []);
+  assert.equal(await page.evaluate("document.documentElement.scrollWidth"), PHONE.width, "the page scrolls sideways");
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(desktop);
+  assert.deepEqual(problems.get(page), []);
+}
