@@ -5,7 +5,7 @@ import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { isCurrentVersion } from "../placement/task-version.ts";
+import { isCurrentVersion } from "../../proto/model/task/version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { holdsAddresses } from "./address-book.ts";
 

@@ -11,7 +11,7 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { isServing } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
-import { meetsPlacement } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";

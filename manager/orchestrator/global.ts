@@ -8,7 +8,8 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
-import { isAvailable, meetsPlacement } from "../placement/filters.ts";
+import { isAvailable } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { type SlotName, slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";

@@ -18,7 +18,7 @@ import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { canStopOneMore } from "./drain.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
-import { isOutdated } from "./outdated.ts";
+import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 import { slotLabel } from "./update/view.ts";

@@ -11,7 +11,7 @@ import { drainsStopFirst } from "../../proto/model/service/move-plan.ts";
 import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
-import { meetsPlacement } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { hasStaticAddress } from "./new-task.ts";

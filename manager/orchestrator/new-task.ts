@@ -14,7 +14,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
-import { isOutdated } from "./outdated.ts";
+import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update/failure.ts";
 

@@ -14,7 +14,7 @@ import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
-import { isOutdated } from "./outdated.ts";
+import { isOutdated } from "../../proto/model/task/outdated.ts";
 import {
   afterRestart,
   mayRestart,

@@ -4,13 +4,8 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
 import { type Affinity, parseAffinity } from "../../proto/model/service/affinity.ts";
-import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
-import {
-  type Constraint,
-  meetsConstraint,
-  meetsConstraints,
-  parseConstraint,
-} from "../../proto/model/service/constraint.ts";
+import { meetsPlatforms, runsOneOf } from "../../proto/model/service/placement.ts";
+import { type Constraint, meetsConstraint, parseConstraint } from "../../proto/model/service/constraint.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
@@ -28,9 +23,6 @@ import {
   rejectedByResources,
   rejectedByState,
 } from "./rejections.ts";
-
-/** The 32-bit architecture that each 64-bit one can also run. */
-const OLDER: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };
 
 export interface Filter {
   readonly accepts: (load: NodeLoad) => boolean;
@@ -152,39 +144,6 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
     reason: (count) => `unsupported platform on ${nodes(count)}`,
     refusals: ({ node }) => (fits(node) ? [] : [rejectedByImage(node, offered)]),
   };
-}
-
-/** Whether the placement allows the node, ignoring its other tasks. */
-export function meetsPlacement(node: NormalizedNode, placement: Placement): boolean {
-  const { constraints, platforms, imagePlatforms } = placement;
-  return (
-    meetsConstraints(node, constraints.map(parseConstraint)) &&
-    meetsPlatforms(node, platforms) &&
-    runsOneOf(node, imagePlatforms)
-  );
-}
-
-/** An empty list allows any platform. */
-function meetsPlatforms(node: NormalizedNode, wanted: readonly Platform[]): boolean {
-  return wanted.length === 0 || wanted.some((platform) => isPlatform(node, platform));
-}
-
-/** Whether the node can run one of the image's platforms. An empty list allows any. */
-function runsOneOf(node: NormalizedNode, offered: readonly Platform[]): boolean {
-  const older = OLDER[normalizeArchitecture(node.description.platform?.architecture ?? "")];
-  return (
-    meetsPlatforms(node, offered) ||
-    offered.some((platform) => platform.architecture === older && isPlatform(node, { ...platform, architecture: "" }))
-  );
-}
-
-/** An empty OS or architecture matches anything. */
-function isPlatform({ description: { platform } }: NormalizedNode, wanted: Platform): boolean {
-  if (wanted.os !== "" && wanted.os !== platform?.os) return false;
-  return (
-    wanted.architecture === "" ||
-    normalizeArchitecture(wanted.architecture) === normalizeArchitecture(platform?.architecture ?? "")
-  );
 }
 
 function resources(task: NormalizedTask): Filter {

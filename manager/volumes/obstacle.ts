@@ -12,7 +12,8 @@ import type {
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
 import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
-import { meetsPlacement, formatLevelFilter } from "../placement/filters.ts";
+import { formatLevelFilter } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { NodeLoad } from "../placement/node-load.ts";
 import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";

@@ -1,7 +1,7 @@
 // Determines which copies of its volumes hold a task's data. Read-only.
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { meetsPlacement } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";

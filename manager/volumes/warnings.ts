@@ -12,7 +12,8 @@ import {
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
+import { isForceDrained } from "../placement/filters.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isHome } from "./copies.ts";

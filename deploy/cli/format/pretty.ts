@@ -20,6 +20,6 @@ function section(name: string, value: Section[1], indent: string): string {
   return inner === "" ? "" : `${indent}${name}:\n${inner}`;
 }
 
-function isLines(value: readonly string[] | readonly Section[]): value is readonly string[] {
+export function isLines(value: readonly string[] | readonly Section[]): value is readonly string[] {
   return typeof value[0] === "string";
 }

@@ -2,7 +2,8 @@
 
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { normalizeService } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeService } from "../../../proto/model/objects.ts";
+import type { TaskCounts } from "../../../proto/model/service/counts.ts";
 import { completionsOf, isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { shortImageName } from "../../../proto/model/image/service-image.ts";
 import { effectivePorts, protocolName } from "../../../proto/model/network/port.ts";
@@ -35,24 +36,32 @@ export async function listServices(
 }
 
 export function printServices(context: Context, services: readonly ServiceWithCounts[], options: ListOptions): void {
-  const rows: Row[] = services.flatMap(({ service, runningTasks, desiredTasks, completedTasks }) => {
+  const rows: Row[] = services.flatMap(({ service, ...counts }) => {
     if (service === undefined) return [];
     const { id, spec } = normalizeService(service);
-    const { maxReplicasPerNode: perNode } = spec.task.placement;
-    const running = `${runningTasks}/${desiredTasks}`;
-    const most = perNode > 0 ? ` (max ${perNode} per node)` : "";
-    const done = ` (${completedTasks}/${completionsOf(spec) ?? desiredTasks + completedTasks} completed)`;
     return {
       ID: id.slice(0, SHORT_ID),
       Name: spec.name,
       Mode: modeOf(spec).replace("-", " "),
-      Replicas: `${running}${isJob(spec) ? done : most}`,
+      Replicas: replicasText(spec, counts),
       Image: shortImageName(spec.task.container),
       Ports: effectivePorts(service).map(portText).join(","),
     };
   });
   rows.sort((a, b) => ((a["Name"] ?? "") < (b["Name"] ?? "") ? -1 : 1));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+}
+
+/** "2/3", followed by a job's completions or the limit per node. */
+export function replicasText(
+  spec: NormalizedServiceSpec,
+  { completedTasks, desiredTasks, runningTasks }: TaskCounts,
+): string {
+  const { maxReplicasPerNode: perNode } = spec.task.placement;
+  const running = `${runningTasks}/${desiredTasks}`;
+  const most = perNode > 0 ? ` (max ${perNode} per node)` : "";
+  const done = ` (${completedTasks}/${completionsOf(spec) ?? desiredTasks + completedTasks} completed)`;
+  return `${running}${isJob(spec) ? done : most}`;
 }
 
 /** `*:8080->80/tcp`, or `8080->80/tcp (host)` in host mode. */

@@ -14,7 +14,7 @@ import type { Section } from "../format/pretty.ts";
 const WAIT_MS = 2_000;
 
 /** Returns undefined if no leader responds. */
-export async function clusterSettings(context: Context): Promise<ClusterSpec | undefined> {
+export async function clusterSettings(context: Pick<Context, "control" | "signal">): Promise<ClusterSpec | undefined> {
   try {
     const control = await context.control();
     return (await control.getCluster({}, { signal: context.signal, timeoutMs: WAIT_MS })).spec;

@@ -5,7 +5,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { COLLECTOR_DRIVERS, REDIS_DRIVER, logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { LOG_CONFIG } from "../../../proto/model/features.ts";
-import { keepsOlderLog } from "../../placement/task-version.ts";
+import { keepsOlderLog } from "../../../proto/model/task/version.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import { nodesBelow } from "./older-nodes.ts";

@@ -9,10 +9,10 @@ import { restoreHoldOf, keptTasks, unreportedNodes } from "../../../proto/model/
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Pass } from "../../pass.ts";
-import { meetsPlacement } from "../../placement/filters.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { isOutdated } from "../outdated.ts";
+import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { followKeptTasks } from "./homes.ts";
 import { isTerminated, wasAssigned } from "../slots.ts";
 

@@ -6,9 +6,9 @@ import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, isUpdateHeld, isPaused, isRollback } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
-import { sameButPlacement } from "../../placement/task-version.ts";
+import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { isOutdated } from "../outdated.ts";
+import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import type { Slot } from "../slots.ts";
 
 export type TaskVersion = Pick<NormalizedTask, "spec" | "specVersion" | "ports">;

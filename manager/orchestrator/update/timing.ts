@@ -7,7 +7,7 @@ import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/stat
 import type { UpdatePlan } from "../../../proto/model/service/update-plan.ts";
 import { earlier } from "../../pass.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { isExcluded } from "../outdated.ts";
+import { isExcluded } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost } from "../slots.ts";
 import { type Failure, isCreatedByUpdate, progressAt } from "./failure.ts";
 

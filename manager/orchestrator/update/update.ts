@@ -15,7 +15,7 @@ import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { NO_RESTARTS, replaceTask, stopTask } from "../new-task.ts";
-import { isExcluded, isOutdated } from "../outdated.ts";
+import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
 import { afterFailures, withUpdateCompleted, withCanaryHeld, withUpdateProgress, withUpdateStarted } from "./status.ts";
 import { type UpdateView, updateViewOf } from "./view.ts";

@@ -13,7 +13,7 @@ import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
-import { meetsPlacement } from "../../placement/filters.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { activeDeploymentSteps, isOnDownNode, serviceLabelsOf } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { isCurrentVersion } from "../../../manager/placement/task-version.ts";
+import { isCurrentVersion } from "../../../proto/model/task/version.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";

@@ -73,11 +73,13 @@ export async function networkNameResolver(
   const control = await context.control();
   const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
   const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
-  return (spec) => {
-    const attachments = spec.task.networks.map((attachment) => ({
-      ...attachment,
-      target: names.get(attachment.target) ?? attachment.target,
-    }));
-    return { ...spec, task: { ...spec.task, networks: attachments } };
-  };
+  return (spec) => withNetworkNames(spec, (id) => names.get(id));
+}
+
+export function withNetworkNames(
+  spec: NormalizedServiceSpec,
+  nameOf: (id: string) => string | undefined,
+): NormalizedServiceSpec {
+  const networks = spec.task.networks.map((each) => ({ ...each, target: nameOf(each.target) ?? each.target }));
+  return { ...spec, task: { ...spec.task, networks } };
 }

@@ -27,6 +27,10 @@ import { modeSections } from "./mode.ts";
 import { taskLines } from "./task.ts";
 
 export function prettyService(service: NormalizedService, nowMs: number, cluster?: ClusterSpec): string {
+  return pretty(serviceSections(service, nowMs, cluster));
+}
+
+export function serviceSections(service: NormalizedService, nowMs: number, cluster?: ClusterSpec): readonly Section[] {
   const { spec } = service;
   const { rebalance } = spec;
   const real = effectivePolicy(spec, cluster);
@@ -49,7 +53,7 @@ export function prettyService(service: NormalizedService, nowMs: number, cluster
   });
   const order =
     "name labels mode placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";
-  return pretty([["ID", service.id], ...ordered({ ...lines, ...taskLines(spec) }, order)]);
+  return [["ID", service.id], ...ordered({ ...lines, ...taskLines(spec) }, order)];
 }
 
 function updateStatusSections({ updateStatus }: NormalizedService, nowMs: number): readonly Section[] {

@@ -1,15 +1,15 @@
 // Compares a task with its service's current version, ignoring placement. The orchestrator replaces a task that
 // differs, and the allocator gives a matching one the service's current published ports.
 
-import { equalValues } from "../../proto/base/equal.ts";
-import type { PortConfig } from "../../proto/gen/specs.ts";
-import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
-import { isIngressPort } from "../../proto/model/network/port.ts";
-import { clusterAttachments } from "../../proto/model/task/networks.ts";
-import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { isRollback } from "../../proto/model/service/update-plan.ts";
-import { COLLECTOR_DRIVERS } from "../../proto/model/task/log-driver.ts";
-import { TaskState } from "../../proto/model/task/state.ts";
+import { equalValues } from "../../base/equal.ts";
+import type { PortConfig } from "../../gen/specs.ts";
+import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../objects.ts";
+import { isIngressPort } from "../network/port.ts";
+import { clusterAttachments } from "./networks.ts";
+import { STACK_LABEL } from "../service/stack.ts";
+import { isRollback } from "../service/update-plan.ts";
+import { COLLECTOR_DRIVERS } from "./log-driver.ts";
+import { TaskState } from "./state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
