@@ -5,6 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { sanitizeText } from "../../proto/base/sanitize.ts";
 import type { DaemonClient } from "./client/client.ts";
+import type { Target } from "./contexts/selection.ts";
 
 export interface Context extends DaemonClient {
   readonly signal: AbortSignal;
@@ -14,6 +15,8 @@ export interface Context extends DaemonClient {
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly stderr: Context["stdout"];
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** The global flags, for a command that opens clients of its own. */
+  readonly target?: Target;
   /** Unix time in milliseconds. */
   now(): number;
   /** Sets the exit status without ending the command. */

@@ -142,6 +142,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Run a shell and remove the container afterwards", "tsswarm run --rm -it alpine sh"],
     ["Run a server in the background", "tsswarm run -d --name web -p 8080:80 nginx"],
   ],
+  dashboard: [
+    ["Serve the dashboard of the current context, and print a sign-in link", "tsswarm dashboard"],
+    ["Serve the dashboard of the lab that 'tsswarm lab up' created", "tsswarm dashboard --lab lab"],
+  ],
   why: [
     ["Explain why a service's tasks are not running", "tsswarm why web"],
     ["Explain one task", "tsswarm why web.2"],

@@ -28,6 +28,7 @@ function openContext(target: Target, signal: AbortSignal): Omit<OpenClient, "cli
     stdout: process.stdout,
     stderr: process.stderr,
     env: process.env,
+    target,
     now: () => Date.now(),
     exit: (code) => {
       process.exitCode = code;

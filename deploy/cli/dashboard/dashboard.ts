@@ -1,22 +1,37 @@
-// `tsswarm dashboard`: serves the web dashboard on loopback.
+// `tsswarm dashboard`: its flags, and the choice of the cluster to show.
 
 import type { Command } from "commander";
-import { aborted } from "../../../proto/base/abort.ts";
-import { openDashboard } from "../../dashboard/server/dashboard.ts";
-import { openClient } from "../client/open.ts";
-import { type Context, print } from "../context.ts";
+import { invalid } from "../../../proto/base/errors.ts";
+import type { Context } from "../context.ts";
+import { parseIntegerFlag } from "../options.ts";
+import { labSource } from "./lab.ts";
+import { type Source, selectedSource } from "./source.ts";
+
+const DEFAULT_PORT = 7380;
+
+interface Options {
+  readonly port?: number;
+  readonly lab?: string;
+}
 
 export function addDashboard(command: Command, context: Context): void {
-  command.option("--port <port>", "Port to listen on", "0").action(async (options: { readonly port: string }) => {
-    const { env, signal } = context;
-    const dashboard = await openDashboard({ listen: { host: "127.0.0.1", port: Number(options.port) } });
-    const connect = (until: AbortSignal): ReturnType<typeof openClient>["client"] => {
-      const { client, close } = openClient({ env }, until);
-      until.addEventListener("abort", close, { once: true });
-      return client;
-    };
-    print(context, dashboard.link({ cluster: "default", connect, env, signal }));
-    await aborted(signal);
-    process.exit(0);
-  });
+  command
+    .option(
+      "--port <port>",
+      `Port on 127.0.0.1, or 0 for any free one (default ${DEFAULT_PORT} if it is free)`,
+      (text) => parseIntegerFlag(text, { flag: "--port", min: 0, max: 65_535 }),
+    )
+    .option("--lab <string>", "Show the lab with this name")
+    .action(async ({ lab, port }: Options) => {
+      const source = await sourceOf(context, lab);
+      const { serveOnLoopback } = await import("./loopback.ts");
+      await serveOnLoopback(context, source, port === undefined ? [DEFAULT_PORT, 0] : [port]);
+    });
+}
+
+async function sourceOf({ env, target = { env } }: Context, lab: string | undefined): Promise<Source> {
+  if (lab === undefined) return selectedSource(target);
+  if ((target.host ?? target.context ?? target.node) !== undefined)
+    throw invalid("a lab runs on this host: remove --host, --context and --node");
+  return labSource(lab, env);
 }
