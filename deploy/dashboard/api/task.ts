@@ -1,5 +1,7 @@
 // The views of the task page.
 
-export type TaskViews = Readonly<Record<never, never>>;
+import type { LogStreams, LogViews } from "./logs.ts";
 
-export type TaskStreams = Readonly<Record<never, never>>;
+export type TaskViews = LogViews;
+
+export type TaskStreams = LogStreams;
