@@ -6,6 +6,9 @@ import type { Patch } from "./patch.ts";
 export const SOCKET_PATH = "/socket";
 /** A sign-in link ends with `/#sign-in=TOKEN`. Browsers send a fragment to no server. */
 export const SIGN_IN_FRAGMENT = "#sign-in=";
+/** Fits a stack file of 1 MiB with JSON's escapes. */
+export const MAX_MESSAGE_BYTES: number = 3 * 1024 * 1024;
+export const HEARTBEAT_MS = 5_000;
 
 export type Params = Readonly<Record<string, string>>;
 
@@ -15,7 +18,12 @@ export interface Failure {
 }
 
 export type PageMessage =
-  /** The first message. A link is exchanged for a session. */
+  /**
+   * Another process may have taken the port, so the server must prove that it knows a session before the page sends its
+   * token. With H as SHA-256 in hex, `sessionId` is H(token), and the proof is H(H("proof:" + token) + nonce).
+   */
+  | { readonly type: "challenge"; readonly sessionId: string; readonly nonce: string }
+  /** Signs in. A link is exchanged for a session. */
   | { readonly type: "hello"; readonly session?: string | undefined; readonly link?: string | undefined }
   | { readonly type: "sign-out" }
   /** With `atMs`, the view shows the cluster as it was then. */
@@ -33,8 +41,15 @@ export type PageMessage =
   | { readonly type: "close"; readonly id: number };
 
 export type ServerMessage =
-  | { readonly type: "welcome"; readonly session: string }
+  /** Empty for an unknown session. */
+  | { readonly type: "proof"; readonly proof: string }
+  /** `script` is the path of the page's script, which differs between versions. */
+  | { readonly type: "welcome"; readonly session: string; readonly script: string }
   | { readonly type: "signed-out"; readonly reason: string }
+  /** A limit was reached. The link or session remains valid. */
+  | { readonly type: "full"; readonly reason: string }
+  /** Scripts cannot see a WebSocket's own pings. */
+  | { readonly type: "heartbeat" }
   /** Changes a view's ViewState, which starts as undefined. */
   | { readonly type: "patch"; readonly id: number; readonly patch: Patch }
   | { readonly type: "item"; readonly id: number; readonly value: unknown }

@@ -1,0 +1,98 @@
+// Answers HTTP requests, which only ever get the public files, and decides which of them may open the WebSocket.
+
+import { type IncomingMessage, STATUS_CODES, type ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import { errorText } from "../../../../proto/base/errors.ts";
+import { SOCKET_PATH } from "../../api/protocol.ts";
+import { ASSETS_PATH, type Assets, type Encoding } from "./assets.ts";
+import type { Origins } from "./origins.ts";
+
+export interface Problem {
+  readonly status: number;
+  readonly message: string;
+}
+
+const POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "img-src 'self'",
+  "connect-src 'self'",
+  "worker-src 'none'",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+  "trusted-types 'none'",
+];
+const HEADERS = {
+  "cache-control": "no-store",
+  "content-security-policy": POLICY.join("; "),
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "no-referrer",
+  "x-content-type-options": "nosniff",
+  "x-frame-options": "DENY",
+};
+const TEXT = "text/plain; charset=utf-8";
+// The allowed names are not listed, because the site that rebinds its name can read this.
+const WRONG_HOST: Problem = {
+  status: 421,
+  message: 'the dashboard is not served under this host name: use the address in the link from "tsswarm dashboard"',
+};
+
+/** Never rejects. */
+export async function serveRequest(
+  { assets, origins }: { readonly assets: Assets; readonly origins: Origins },
+  { headers, method, url = "" }: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const fail = ({ message, status }: Problem): void =>
+    void response.writeHead(status, { ...HEADERS, "content-type": TEXT, allow: "GET, HEAD" }).end(`${message}\n`);
+  if (origins.ofHost(headers.host) === undefined) return fail(WRONG_HOST);
+  if (method !== "GET" && method !== "HEAD") return fail({ status: 405, message: "only GET and HEAD are allowed" });
+  // The page routes every other path itself.
+  const asset = url.startsWith(ASSETS_PATH) ? assets.files.get(url) : assets.page;
+  if (asset === undefined) return fail({ status: 404, message: "no such file in this version: reload the page" });
+  const encoding = chooseEncoding(headers["accept-encoding"] ?? "");
+  try {
+    const body = await asset.body(encoding);
+    response.writeHead(200, {
+      ...HEADERS,
+      ...(asset !== assets.page && { "cache-control": "public, max-age=31536000, immutable" }),
+      ...(encoding !== "identity" && { "content-encoding": encoding }),
+      "content-length": body.length,
+      "content-type": asset.type,
+      vary: "accept-encoding",
+    });
+    response.end(body);
+  } catch (error) {
+    fail({ status: 500, message: errorText(error) });
+  }
+}
+
+function chooseEncoding(header: string): Encoding {
+  const accepted = new Set(
+    header
+      .split(",")
+      .filter((each) => !/q=0(\.0*)?$/.test(each.trim()))
+      .map((each) => each.split(";")[0]?.trim()),
+  );
+  return (["br", "gzip"] as const).find((each) => accepted.has(each)) ?? "identity";
+}
+
+/** Browsers let any site open a WebSocket, and only name it in the Origin header. */
+export function upgradeProblem(origins: Origins, { headers, url }: IncomingMessage): Problem | undefined {
+  const origin = origins.ofHost(headers.host);
+  if (origin === undefined) return WRONG_HOST;
+  if (url !== SOCKET_PATH) return { status: 404, message: `the WebSocket is at ${SOCKET_PATH}` };
+  if (headers.origin === origin) return undefined;
+  return { status: 403, message: `only the dashboard's own page may connect: the Origin header must be ${origin}` };
+}
+
+export function rejectUpgrade(transport: Duplex, { message, status }: Problem): void {
+  const headers = Object.entries({ ...HEADERS, "content-type": TEXT, connection: "close" });
+  const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`, ...headers.map((each) => each.join(": "))];
+  transport.on("error", () => transport.destroy());
+  transport.end(`${lines.join("\r\n")}\r\n\r\n${message}\n`, () => transport.destroy());
+}
