@@ -7,7 +7,7 @@ import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { keptTasks } from "../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { LEFT_MESSAGE } from "../dispatcher/liveness/node-liveness.ts";
+import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { copyId, isHome, putCopies } from "../volumes/copies.ts";

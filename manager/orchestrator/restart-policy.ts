@@ -4,36 +4,17 @@
 import { type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { RAN_WELL_MIN_MS, firstDelayMs, ranMs } from "../../proto/model/task/early-exit.ts";
 import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { failedToPull } from "../../proto/model/task/pulling.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;
-/** A task resets the backoff if it ran at least this long, and at least as long as its own restart delay. */
-const RAN_WELL_MIN_MS = 10_000;
 /** Caps the exponent. By then even a 1 ms delay has reached any maximum delay. */
 const DOUBLINGS_MAX = 40;
 /** The largest fraction by which jitter shortens a backed-off delay. */
 const JITTER = 0.25;
-/** A process that exits with 0 and has at least this restart delay is assumed to be periodic by design. */
-const PERIODIC_MIN_MS = 60_000;
-
-export function isPeriodic(policy: RestartPolicy): boolean {
-  return firstDelayMs(policy) >= PERIODIC_MIN_MS;
-}
-
-/** Whether the task exited with 0 right after starting, although its policy suggests a long-running process. */
-export function exitedEarly(task: NormalizedTask): boolean {
-  const { restart } = task.spec;
-  if (task.status.state !== TaskState.COMPLETE || restart.condition !== RestartPolicy_Condition.ANY) return false;
-  return !isPeriodic(restart) && ranMs(task) < RAN_WELL_MIN_MS;
-}
-
-function ranMs({ endedAtMs, runningAtMs }: NormalizedTask): number {
-  return runningAtMs === 0 ? 0 : Math.max(0, endedAtMs - runningAtMs);
-}
-
 /** Whether an exited task may be restarted. It uses the exit time, so the result does not change later. */
 export function mayRestart(task: NormalizedTask, policy: RestartPolicy): boolean {
   // The policy covers processes that exit. A task that never got its image is always retried, and one that was
@@ -56,11 +37,6 @@ export function policyAfter(task: NormalizedTask, policy: RestartPolicy): Restar
 /** Replaces a delay of 0 with the default. */
 export function withNonZeroDelay(policy: RestartPolicy): RestartPolicy {
   return policy.delayMs === 0 ? { ...policy, delayMs: DEFAULTS.restartDelayMs } : policy;
-}
-
-/** The delay after the first failure. */
-function firstDelayMs(policy: RestartPolicy): number {
-  return policy.delayMs ?? DEFAULTS.restartDelayMs;
 }
 
 /** The policy's maximum delay, which is never less than its first. */

@@ -14,7 +14,7 @@ import { TaskState, isServing } from "../../proto/model/task/state.ts";
 import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
-import { isPeriodic } from "../orchestrator/restart-policy.ts";
+import { isPeriodic } from "../../proto/model/task/early-exit.ts";
 import { type Slot, isFinished, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { isOnDownNode } from "../store/lookups.ts";

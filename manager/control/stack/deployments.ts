@@ -13,9 +13,6 @@ import type { ReadTx } from "../../store/tx.ts";
 
 /** The timeout of a deploy without rolling updates, and the minimum timeout of any rollback or removal. */
 export const DEPLOY_TIMEOUT_MS = 600_000;
-/** A deployment's reason has these before or after the name of the user who ended it. The CLI matches them. */
-export const CANCELLED_BY = "cancelled by ";
-export const IS_REMOVING = " is removing the stack";
 
 export function newestDeployment(view: ReadTx, stack: string): NormalizedDeployment | undefined {
   return view.deployments.byStack(stack).toSorted((a, b) => b.number - a.number)[0];

@@ -13,7 +13,7 @@ import {
 import { newId } from "../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
-import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
+import { Action, CANCELLED_BY, DeploymentState, IS_REMOVING, hasEnded } from "../../../proto/model/service/stack.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
@@ -25,14 +25,7 @@ import { checkedCredentials } from "../services/credentials.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
-import {
-  CANCELLED_BY,
-  IS_REMOVING,
-  DEPLOY_TIMEOUT_MS,
-  deploymentOf,
-  failedDeployment,
-  newStep,
-} from "./deployments.ts";
+import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep } from "./deployments.ts";
 import { Draft } from "./draft.ts";
 import { membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";

@@ -10,6 +10,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
@@ -24,8 +25,6 @@ import { hostSilent, nodeState, taskOrphaned } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
 const ORPHANED_AFTER_MS = 86_400_000;
-
-export const LEFT_MESSAGE = "the node has left the cluster";
 
 export interface NodeLivenessOptions {
   readonly store: Store;

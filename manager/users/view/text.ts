@@ -2,12 +2,12 @@
 // are known to quote none of these are shown, so a new or reworded message is hidden.
 
 import type { TaskStatus } from "../../../proto/gen/objects.ts";
+import { CANCELLED_BY, IS_REMOVING } from "../../../proto/model/service/stack.ts";
 import { AFTER_CANARY, EXCEPT_FOR } from "../../../proto/model/service/update-plan.ts";
 import { LOST_CONTAINER } from "../../../proto/model/task/lost-container.ts";
 import { failedToPull, isPulling } from "../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
-import { CANCELLED_BY, IS_REMOVING } from "../../control/stack/deployments.ts";
 
 const UNHEALTHY = "task: unhealthy container";
 

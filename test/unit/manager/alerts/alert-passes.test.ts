@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LEFT_MESSAGE } from "../../../../manager/dispatcher/liveness/node-liveness.ts";
+import { LEFT_MESSAGE } from "../../../../proto/model/monitoring/conditions.ts";
 import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
