@@ -6,11 +6,11 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 
 export function warnOfPortConflicts(context: Context, ports: readonly ProgramPort[]): void {
-  for (const { nodes, port, serviceName } of ports)
-    warn(
-      context,
-      `WARNING: port ${port} is already in use on ${nodes.join(", ")}, so service ${serviceName} is not published there`,
-    );
+  for (const conflict of ports) warn(context, `WARNING: ${portConflictText(conflict)}`);
+}
+
+export function portConflictText({ nodes, port, serviceName }: ProgramPort): string {
+  return `port ${port} is already in use on ${nodes.join(", ")}, so service ${serviceName} is not published there`;
 }
 
 /** Prints the warnings for these services. The command has already succeeded, so a failed query is ignored. */

@@ -24,7 +24,10 @@ export interface ClusterStats extends Readonly<Record<"nodes" | "services" | "ta
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-export async function fetchStats(context: Context, request: Partial<StatsRequest>): Promise<ClusterStats> {
+export async function fetchStats(
+  context: Pick<Context, "control" | "signal">,
+  request: Partial<StatsRequest>,
+): Promise<ClusterStats> {
   const control = await context.control();
   const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: context.signal }));
   const timeOf = ({ atMs }: Figures): number => (request.range === undefined ? 0 : atMs);

@@ -1,3 +1,37 @@
 // The views of the overview page.
 
-export type OverviewViews = Readonly<Record<never, never>>;
+import type { NoParams, Status, Tone, View } from "./common.ts";
+import type { NodeRow } from "./nodes.ts";
+
+export interface AttentionItem extends Status {
+  /** The node, service or stack. Empty for the cluster itself. */
+  readonly subject: string;
+  readonly reason: string;
+  /** The segments of the path at which the problem is diagnosed. */
+  readonly path: readonly string[];
+}
+
+export type Tile = readonly [name: string, tone: Tone, label: string];
+
+export interface Tiles {
+  /** By task ID, so that a patch for one task does not move the others. */
+  readonly shown: Readonly<Record<string, Tile>>;
+  /** The number of tasks beyond the limit. Those with problems are the last to be omitted. */
+  readonly omitted: number;
+}
+
+export interface Overview {
+  readonly services: { readonly total: number; readonly jobs: number; readonly troubled: number };
+  /** Counts the tasks that should run. */
+  readonly tasks: { readonly running: number; readonly waiting: number };
+  /** Worst first. */
+  readonly attention: readonly AttentionItem[];
+  readonly omittedAttention: number;
+  readonly nodes: readonly NodeRow[];
+  /** By node ID. The empty ID has the tasks without a node. */
+  readonly tiles: Readonly<Record<string, Tiles>>;
+}
+
+export interface OverviewViews {
+  readonly overview: View<NoParams, Overview>;
+}

@@ -50,6 +50,7 @@ export interface LinkProps {
   readonly to: string;
   readonly class?: string | undefined;
   readonly title?: string | undefined;
+  readonly tabIndex?: number | undefined;
   readonly "aria-label"?: string | undefined;
   readonly "aria-current"?: "page" | undefined;
   readonly children?: ComponentChildren;

@@ -2,7 +2,8 @@
 
 import type { VNode } from "preact";
 import { DeployPage } from "../actions/deploy-page.tsx";
-import { NodePage, NodesPage } from "../pages/nodes/pages.tsx";
+import { NodesPage } from "../pages/nodes/list-page.tsx";
+import { NodePage } from "../pages/nodes/node-page.tsx";
 import { OverviewPage } from "../pages/overview/page.tsx";
 import { NetworkPage, NetworksPage, SecretsPage, VolumesPage } from "../pages/resources/pages.tsx";
 import { ServicePage, ServicesPage } from "../pages/services/pages.tsx";

@@ -1,0 +1,137 @@
+// Lists the problems in the stored state, worst first. The conditions are those of alerts and of the CLI's progress.
+
+import {
+  crashLoop,
+  deployFailed,
+  diskFull,
+  nodeDown,
+  updateFailed,
+} from "../../../../../proto/model/monitoring/conditions.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import type { Deployment } from "../../../../../proto/gen/stacks.ts";
+import { isJob } from "../../../../../proto/model/service/mode.ts";
+import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
+import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { failureOf, groupBySlot } from "../../../../cli/service/progress/view.ts";
+import type { Tone } from "../../../api/common.ts";
+import type { AttentionItem } from "../../../api/overview.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { byText } from "../nodes/node-row.ts";
+
+/** Worst first. */
+const TONES = {
+  "Node down": "error",
+  "Crash loop": "error",
+  "Task failed": "error",
+  "Deploy failed": "error",
+  "Update failed": "error",
+  "Job failed": "error",
+  "Disk nearly full": "warning",
+  "Cannot be scheduled": "warning",
+  "Deploy rolled back": "warning",
+  "Update rolled back": "warning",
+  "Update paused": "warning",
+  "Canary waiting": "busy",
+} as const satisfies Readonly<Record<string, Tone>>;
+const ORDER = Object.keys(TONES);
+
+type Problem = Omit<AttentionItem, "tone"> & { readonly label: keyof typeof TONES };
+
+export interface Attention {
+  readonly items: readonly AttentionItem[];
+  readonly troubledServices: number;
+}
+
+export function attentionOf(snapshot: Snapshot, nowMs: number): Attention {
+  const ofServices = [...snapshot.services.values()]
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .map((service) => [...taskProblems(service, snapshot.tasksOf(service.id), nowMs), ...updateProblems(service)]);
+  const stored = [...snapshot.deployments.values()].filter(({ state }) => state !== DeploymentState.STORING);
+  const newest = new Map(stored.sort((a, b) => a.number - b.number).map((each) => [each.stack, each]));
+  const items = [
+    ...snapshot.nodes.values().flatMap(nodeProblems),
+    ...ofServices.flat(),
+    ...newest.values().flatMap(stackProblems),
+  ]
+    .sort((a, b) => ORDER.indexOf(a.label) - ORDER.indexOf(b.label) || byText(a.subject, b.subject))
+    .map((problem) => ({ ...problem, tone: TONES[problem.label] }));
+  return { items, troubledServices: ofServices.filter(({ length }) => length > 0).length };
+}
+
+function* nodeProblems(node: NormalizedNode): Generator<Problem> {
+  const [down, full, path] = [nodeDown(node), diskFull(node), ["nodes", node.id]];
+  if (typeof down === "object") yield { label: "Node down", subject: down.objectName, reason: down.reason, path };
+  if (typeof full === "object")
+    yield {
+      label: "Disk nearly full",
+      subject: full.objectName,
+      reason: 'run "tsswarm system df" there to see usage and "tsswarm system prune" to free space',
+      path,
+    };
+}
+
+function* taskProblems(
+  service: NormalizedService,
+  tasks: readonly NormalizedTask[],
+  nowMs: number,
+): Generator<Problem> {
+  const subject = service.spec.name;
+  const path = ["services", subject];
+  const loop = crashLoop(service, tasks, nowMs);
+  if (typeof loop === "object")
+    yield {
+      label: "Crash loop",
+      subject,
+      reason: loop.reason,
+      path: loop.taskId === undefined ? path : ["tasks", loop.taskId],
+    };
+  else yield* finalFailure(service, tasks);
+  const [first, ...others] = tasks.filter(
+    ({ desiredState, status }) => wantsToRun(desiredState) && status.state < TaskState.ASSIGNED && status.error !== "",
+  );
+  if (first !== undefined) {
+    const count = others.length === 0 ? "" : `${others.length + 1} tasks: `;
+    yield { label: "Cannot be scheduled", subject, reason: count + first.status.error, path };
+  }
+}
+
+/** Finds a slot whose last task failed and is not restarted. */
+function* finalFailure(
+  { jobStatus, spec, specVersion }: NormalizedService,
+  tasks: readonly NormalizedTask[],
+): Generator<Problem> {
+  if (!tasks.some(({ status }) => isFailed(status.state))) return;
+  const current = tasks.filter(
+    (task) => task.jobIteration === (jobStatus?.iteration ?? 0) && task.desiredState !== TaskState.REMOVE,
+  );
+  for (const [key, slot] of groupBySlot(current)) {
+    const [last] = slot;
+    if (last?.specVersion !== specVersion || !isFailed(last.status.state) || wantsToRun(last.desiredState)) continue;
+    const reason = failureOf(new Map([[key, slot]]), 0);
+    if (reason === undefined) continue;
+    yield { label: isJob(spec) ? "Job failed" : "Task failed", subject: spec.name, reason, path: ["tasks", last.id] };
+    return;
+  }
+}
+
+function* updateProblems(service: NormalizedService): Generator<Problem> {
+  const status = service.updateStatus;
+  const about = { subject: service.spec.name, path: ["services", service.spec.name] };
+  const failed = updateFailed(service);
+  if (typeof failed === "object")
+    yield {
+      ...about,
+      label: isRollback(status) && !isPaused(status) ? "Update rolled back" : "Update failed",
+      reason: failed.reason,
+    };
+  else if (isPaused(status))
+    yield { ...about, label: status.canary > 0 ? "Canary waiting" : "Update paused", reason: status.message };
+}
+
+function* stackProblems(deployment: Deployment): Generator<Problem> {
+  const failed = deployFailed(deployment);
+  if (typeof failed !== "object") return;
+  const label = deployment.state === DeploymentState.ROLLED_BACK ? "Deploy rolled back" : "Deploy failed";
+  yield { label, subject: deployment.stack, reason: failed.reason, path: ["stacks", deployment.stack] };
+}
