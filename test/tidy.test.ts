@@ -295,7 +295,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon",
     files: /^deploy\/daemon\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/))/,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/|dashboard\/team\/messages\.ts$))/,
     packages: /^(node:|commander)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },
@@ -307,7 +307,7 @@ const LAYERS: readonly Layer[] = [
  * imported by a test does not count.
  */
 const PROGRAMS =
-  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|packaging\/dashboard|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/dashboard|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|sim\/main\.ts)$/;
 

@@ -145,6 +145,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   dashboard: [
     ["Serve the dashboard of the current context, and print a sign-in link", "tsswarm dashboard"],
     ["Serve the dashboard of the lab that 'tsswarm lab up' created", "tsswarm dashboard --lab lab"],
+    ["Sign in to the dashboard that a manager serves", "tsswarm --context prod dashboard --link"],
   ],
   why: [
     ["Explain why a service's tasks are not running", "tsswarm why web"],

@@ -63,6 +63,8 @@ function daemonPorts(options: DaemonOptions): readonly ReservedPort[] {
   }));
   if (options.metricsAddr !== undefined)
     ports.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there", yields: true });
+  if (options.dashboard !== undefined)
+    ports.push({ port: options.dashboard.addr.port, protocol: "tcp", use: "the dashboard is served there" });
   return ports;
 }
 

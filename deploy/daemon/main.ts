@@ -24,6 +24,7 @@ import { checkNotDockers, claimSocket, claimStateDir } from "./claim.ts";
 import { controlHandlers, localAccess, localHandlers } from "./grpc/handlers.ts";
 import { pingSocket } from "./health.ts";
 import { type DaemonContext, openComponents } from "./components.ts";
+import { checkPort, readCertificate } from "./dashboard/checks.ts";
 import { chooseImagePort } from "./image-port.ts";
 import { SwarmNode } from "./node.ts";
 import { withNetworkService } from "./services/network-control.ts";
@@ -58,10 +59,13 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   // A daemon that `tsswarm system shutdown` starts only stops the containers, and serves no API.
   const isShutdown = process.env[SHUTDOWN_VARIABLE] === "1";
   if (!isShutdown) recordArguments(context, settings);
+  const dashboard = isShutdown ? undefined : options.dashboard;
+  if (dashboard?.files !== undefined) await readCertificate(dashboard.files);
   const api = isShutdown ? undefined : await openEngineApi(context);
   const metricsAddr = isShutdown ? undefined : options.metricsAddr;
   const metrics =
     metricsAddr && (await (await import("./metrics/metrics.ts")).openMetrics(context, metricsAddr, stopping.signal));
+  if (dashboard !== undefined) await checkPort(dashboard.addr, systemClock, stopping.signal);
   const components = await openComponents(
     {
       ...context,

@@ -15,6 +15,7 @@ import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
+import { TeamDashboard } from "./dashboard/team-dashboard.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
 import type { RemoteApi } from "./remote/api.ts";
@@ -36,12 +37,15 @@ const LEADERSHIP_TRANSFER_MS = 2_000;
 
 export class ManagerServer {
   readonly manager: GroupManager;
+  /** Undefined without --dashboard-addr. */
+  readonly dashboard: TeamDashboard | undefined;
   readonly #server: RpcServer;
   readonly #group: Group = new Group(new AbortController().signal);
   readonly #unsubscribe: () => void;
 
   private constructor(manager: GroupManager, listener: Listener) {
     this.manager = manager;
+    this.dashboard = listener.dashboard();
     this.#server = listener.server;
     const unsubscribe = listener.identity.onChange(() => manager.identityChanged());
     this.#unsubscribe = () => {
@@ -92,6 +96,8 @@ export class ManagerServer {
   /** Starts the manager. `onFailure` is called for a failure that is fatal to the daemon. */
   run(onFailure: (error: unknown) => void): void {
     this.#group.spawn((signal) => this.manager.run(signal));
+    const { dashboard } = this;
+    if (dashboard !== undefined) this.#group.spawn((signal) => dashboard.run(signal));
     this.#group.join().catch(onFailure);
   }
 
@@ -146,21 +152,35 @@ interface Listener {
   listen(): Promise<void>;
   /** Serves the manager to nodes and users. */
   serve(manager: GroupManager): void;
+  /** Available after `serve`. */
+  dashboard(): TeamDashboard | undefined;
   /** Unsubscribes from certificate renewals, and disconnects users. */
   forget(): void;
 }
 
-function createListener({ addresses, api, clock, identity, logger }: ManagerServerOptions): Listener {
+function createListener({ addresses, api, clock, identity, logger, options, random }: ManagerServerOptions): Listener {
   const credentials = serverCredentials(() => identity.tls);
   const unsubscribe = identity.onChange(() => credentials.reload());
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
   let port: ClusterPort | undefined;
+  let dashboard: TeamDashboard | undefined;
   const route: RouteConnection = (socket, toNodes) => (port === undefined ? toNodes() : port.route(socket, toNodes));
   const serve = (manager: GroupManager): void => {
     manager.register(server);
     if (api === undefined) return;
     const proven = (peer: string): void => server.proven(peer);
-    port = new ClusterPort({ api, manager, proven, clock, hosts: ownHosts(addresses), logger: logger.child("users") });
+    const hosts = ownHosts(addresses);
+    port = new ClusterPort({ api, manager, proven, clock, hosts, logger: logger.child("users") });
+    if (options.dashboard === undefined) return;
+    dashboard = new TeamDashboard({
+      flags: options.dashboard,
+      ownHosts: hosts,
+      directory: manager.users,
+      users: port.admission,
+      clock,
+      random,
+      logger: logger.child("dashboard"),
+    });
   };
   const forget = (): void => {
     unsubscribe();
@@ -172,7 +192,7 @@ function createListener({ addresses, api, clock, identity, logger }: ManagerServ
     });
     logger.info("listening for nodes", { addr: addresses.listenAddr });
   };
-  return { server, identity, listen, serve, forget };
+  return { server, identity, listen, serve, forget, dashboard: () => dashboard };
 }
 
 /** The names by which users may reach this manager. The loopback address is for forwarded ports. */

@@ -149,6 +149,10 @@ export class Membership {
     return this.#addresses;
   }
 
+  get dashboard(): ManagerServer["dashboard"] {
+    return this.#managerServer?.dashboard;
+  }
+
   /** Undefined while this node is not a manager. */
   get manager(): GroupManager | undefined {
     return this.#managerServer?.manager;

@@ -13,6 +13,7 @@ import { checkUlimit, parseUlimit } from "../../proto/model/task/ulimit.ts";
 import { CONFIG_FILE_VARIABLE, DEFAULT_CONFIG_FILE, DEFAULT_STATE_DIR, readConfigFile } from "../config-file.ts";
 import { versionLine } from "../version.ts";
 import { applyConfigFile } from "./config-flags.ts";
+import { type DashboardOptions, addDashboardFlags, dashboardOptionsOf } from "./dashboard/options.ts";
 import { type ApiOptions, addApiFlags, apiOptionsOf } from "./http/listeners/options.ts";
 import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "./metrics/address.ts";
 import { parseAddressPools, parseBip } from "./network-options.ts";
@@ -27,6 +28,8 @@ export interface DaemonOptions {
   readonly api: ApiOptions;
   /** Undefined if metrics are disabled. */
   readonly metricsAddr: MetricsAddr | undefined;
+  /** Undefined if this node never serves the dashboard. */
+  readonly dashboard: DashboardOptions | undefined;
   /** The ADDRESS[:PORT] at which other nodes reach this one. Empty to detect it. */
   readonly advertiseAddr: string;
   readonly listenAddr: string;
@@ -175,7 +178,7 @@ export function daemonCommand(): Command {
         .default("info"),
     )
     .exitOverride();
-  return addApiFlags(command);
+  return addDashboardFlags(addApiFlags(command));
 }
 
 function optionsOf(command: Command): DaemonOptions {
@@ -232,6 +235,7 @@ function optionsOf(command: Command): DaemonOptions {
     runDir,
     socket,
     api: apiOptionsOf(command, socket),
+    dashboard: dashboardOptionsOf(command),
     ...addresses,
     isListenAddrSet: command.getOptionValueSource("listenAddr") !== "default",
     isImagePortSet: given.imagePort !== undefined,

@@ -3,6 +3,7 @@
 
 import { splitHostPort } from "./addresses.ts";
 import { checkNotDockers } from "./claim.ts";
+import { readCertificate } from "./dashboard/checks.ts";
 import { groupId } from "./http/listeners/listeners.ts";
 import { openTls } from "./http/listeners/tls.ts";
 import type { DaemonOptions } from "./options.ts";
@@ -15,4 +16,5 @@ export async function validateOptions(options: DaemonOptions): Promise<void> {
   const { group, tls } = options.api;
   if (group !== "") await groupId(group);
   if (tls !== undefined) await openTls(tls);
+  if (options.dashboard?.files !== undefined) await readCertificate(options.dashboard.files);
 }

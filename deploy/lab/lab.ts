@@ -29,6 +29,8 @@ export interface Lab {
   readonly cdiSpecDir?: string;
   /** If set, every daemon serves metrics. */
   readonly metrics?: true;
+  /** Further flags for daemons, by node name. */
+  readonly daemonFlags?: Readonly<Record<string, readonly string[]>>;
   /** Defaults to flat. */
   readonly topology?: Topology;
 }

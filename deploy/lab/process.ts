@@ -41,6 +41,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
       ...(lab.metrics === true ? ["--metrics-addr", "0.0.0.0"] : []),
       ...(lab.cdiSpecDir === undefined ? [] : ["--cdi-spec-dir", lab.cdiSpecDir]),
       ...(lab.genericResources?.[node.name] ?? []).flatMap((text) => ["--node-generic-resource", text]),
+      ...(lab.daemonFlags?.[node.name] ?? []),
     ];
     // Each command in the chain execs the next, so the child's PID is the daemon's.
     const named = ["unshare", "--uts", "--", "sh", "-c", 'hostname "$0" && exec "$@"', node.name, ...daemon];

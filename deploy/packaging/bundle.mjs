@@ -75,6 +75,13 @@ await build({
   format: "esm",
   banner: { js: REQUIRE },
 });
+// One file, because the process cannot count on reading chunks once it has dropped root.
+await build({
+  ...COMMON,
+  entryPoints: { "dashboard-server": "deploy/dashboard/team/main.ts" },
+  format: "esm",
+  banner: { js: REQUIRE },
+});
 await build({ ...COMMON, entryPoints: { tsswarm: "deploy/cli/start.ts" }, format: "esm" });
 await build({
   ...COMMON,

@@ -62,11 +62,18 @@ export class UserAuthority {
     });
   }
 
-  /** Creates a manager's key and certificate. Omits hosts that a certificate cannot name. */
-  async issueServer(root: Root, hosts: readonly string[]): Promise<TlsIdentity> {
+  /**
+   * Creates a manager's key and certificate. Omits hosts that a certificate cannot name. Without `lifetimeMs`, it is valid
+   * as long as the CA.
+   */
+  async issueServer(root: Root, hosts: readonly string[], lifetimeMs?: number): Promise<TlsIdentity> {
     const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
     const names = [...new Set(hosts.flatMap((host) => normalizeHost(host) ?? []))];
-    const { notAfter, notBefore } = new x509.X509Certificate(root.certPem);
+    const nowMs = this.#sources.clock.now();
+    const { notAfter, notBefore } =
+      lifetimeMs === undefined
+        ? new x509.X509Certificate(root.certPem)
+        : { notBefore: new Date(nowMs - DEFAULTS.certBackdateMs), notAfter: new Date(nowMs + lifetimeMs) };
     const certPem = await this.#sign(root, {
       name: USER_SERVER_NAME,
       publicKey: await x509.PublicKey.create(keys.publicKey, webcrypto),

@@ -11,6 +11,9 @@ import { UserAuthority } from "../ca/user-authority.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 
+/** Some browsers reject certificates that are valid for years, whatever their CA. */
+const BROWSER_CERTIFICATE_MS = 90 * 86_400_000;
+
 /** Throws Unauthenticated unless the key is a valid credential of an active user. */
 export function findUser(view: ReadTx, keyHash: string, nowMs: number): NormalizedUser {
   for (const user of view.users.all()) {
@@ -43,6 +46,7 @@ export interface UserDirectoryOptions {
 export class UserDirectory {
   readonly #options: UserDirectoryOptions;
   #identity: { readonly key: string; readonly issued: Promise<TlsIdentity> } | undefined;
+  #browserIdentity: { readonly key: string; readonly issued: Promise<TlsIdentity> } | undefined;
 
   constructor(options: UserDirectoryOptions) {
     this.#options = options;
@@ -83,5 +87,21 @@ export class UserDirectory {
     if (this.#identity?.key !== key)
       this.#identity = { key, issued: new UserAuthority(this.#options).issueServer(ca, names) };
     return await this.#identity.issued;
+  }
+
+  /**
+   * The certificate for the dashboard, valid only for `hosts`. Undefined while there are no users. Returns the same
+   * object for at most a third of its lifetime.
+   */
+  async browserIdentity(hosts: readonly string[]): Promise<TlsIdentity | undefined> {
+    const { clock, store } = this.#options;
+    const [ca] = store.view().userCas.all();
+    if (ca === undefined) return undefined;
+    const key = JSON.stringify([ca.id, hosts, Math.floor(clock.now() / (BROWSER_CERTIFICATE_MS / 3))]);
+    if (this.#browserIdentity?.key !== key) {
+      const issued = new UserAuthority(this.#options).issueServer(ca, hosts, BROWSER_CERTIFICATE_MS);
+      this.#browserIdentity = { key, issued };
+    }
+    return await this.#browserIdentity.issued;
   }
 }

@@ -12,6 +12,8 @@ const DEFAULT_PORT = 7380;
 interface Options {
   readonly port?: number;
   readonly lab?: string;
+  readonly link?: true;
+  readonly ca?: true;
 }
 
 export function addDashboard(command: Command, context: Context): void {
@@ -22,7 +24,19 @@ export function addDashboard(command: Command, context: Context): void {
       (text) => parseIntegerFlag(text, { flag: "--port", min: 0, max: 65_535 }),
     )
     .option("--lab <string>", "Show the lab with this name")
-    .action(async ({ lab, port }: Options) => {
+    .option("--link", "Print a link that signs you in to the dashboard that a manager serves, and exit")
+    .option("--ca", "Print the CA certificate of a user's context, for a browser to trust, and exit")
+    .action(async (options: Options) => {
+      const { ca, lab, link, port } = options;
+      if ((link ?? ca) !== undefined) {
+        const { env, target = { env } } = context;
+        if (Object.keys(options).length > 1 || target.node !== undefined)
+          throw invalid(
+            `conflicting options: --${link ? "link" : "ca"} cannot be combined with --node or another option`,
+          );
+        const { printCa, printLink } = await import("./team.ts");
+        return link ? printLink(context, target) : printCa(context, target);
+      }
       const source = await sourceOf(context, lab);
       const { serveOnLoopback } = await import("./loopback.ts");
       await serveOnLoopback(context, source, port === undefined ? [DEFAULT_PORT, 0] : [port]);

@@ -11,6 +11,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   swarmLeave: "admin",
   shutdown: "admin",
   readAudit: "admin",
+  createDashboardLink: "view",
   backup: "admin",
   restoreCluster: "admin",
   openPast: "view",

@@ -17,6 +17,7 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
+import { createDashboardLink } from "../dashboard/link.ts";
 import type { SwarmNode } from "../node.ts";
 
 type Handler = (input: never, context: CallContext) => unknown;
@@ -67,6 +68,7 @@ export function localHandlers(
       return {};
     },
     readAudit: (request) => audit.read(request),
+    createDashboardLink: (_request, context) => createDashboardLink(node.membership?.dashboard, context),
     openPast: (request, context) => node.manager().queries.openPast(request, context),
     readPast: (request, context) => node.manager().queries.readPast(request, context),
     diffPast: (request, context) => node.manager().queries.diffPast(request, context),

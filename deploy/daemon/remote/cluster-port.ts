@@ -8,6 +8,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { ROLE_UNITS } from "../../../proto/rpc/tls.ts";
 import { peekServerName } from "./client-hello.ts";
 import { Pacer } from "./pacer.ts";
+import { UserAdmission } from "./user-admission.ts";
 import { UserServer, type UserServerOptions } from "./user-server.ts";
 
 const HELLO_MS = 10_000;
@@ -24,13 +25,15 @@ export interface ClusterPortOptions extends UserServerOptions {
 }
 
 export class ClusterPort {
+  readonly admission: UserAdmission;
   readonly #options: ClusterPortOptions;
   readonly #users: UserServer;
   readonly #pacers: Readonly<Record<"nodes" | "users", Pacer>>;
 
   constructor(options: ClusterPortOptions) {
     this.#options = options;
-    this.#users = new UserServer(options);
+    this.admission = new UserAdmission(options);
+    this.#users = new UserServer(options, this.admission);
     this.#pacers = { nodes: new Pacer(options.clock, NODE_RATE), users: new Pacer(options.clock, USER_RATE) };
   }
 
@@ -48,7 +51,7 @@ export class ClusterPort {
   }
 
   close(): void {
-    this.#users.close();
+    this.admission.close();
   }
 
   async #sort(socket: Socket, toNodes: () => void): Promise<void> {

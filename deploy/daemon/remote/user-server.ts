@@ -2,49 +2,35 @@
 
 import type { Socket } from "node:net";
 import { type Server, type TLSSocket, createServer } from "node:tls";
-import { withDeadline } from "../../../proto/base/abort.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { TlsIdentity } from "../../../proto/rpc/tls.ts";
-import type { RemoteApi } from "./api.ts";
 import { rejectConnection } from "./reject.ts";
+import type { UserAdmission, UserAdmissionOptions } from "./user-admission.ts";
 import { certifiedUser } from "./user-certificate.ts";
-import { UserConnections, type UserConnectionsOptions } from "./user-connections.ts";
-import { UserRequests } from "./user-requests.ts";
 
 const HANDSHAKE_MS = 10_000;
-const AUTHENTICATE_MS = 10_000;
 /** Detects a dead client. The kernel of one that is only blocked still answers. */
 const KEEP_ALIVE_MS = 30_000;
 
-export interface UserServerOptions extends UserConnectionsOptions {
-  readonly api: RemoteApi;
+export interface UserServerOptions extends UserAdmissionOptions {
   /** Lifts the limits on unauthenticated connections from the one at "address:port". */
   readonly proven: (peer: string) => void;
 }
 
 export class UserServer {
   readonly #options: UserServerOptions;
-  readonly #connections: UserConnections;
-  readonly #requests: UserRequests;
-  #isClosed = false;
+  readonly #users: UserAdmission;
   #tls: { readonly certPem: string; readonly server: Server } | undefined;
 
-  constructor(options: UserServerOptions) {
+  constructor(options: UserServerOptions, users: UserAdmission) {
     this.#options = options;
-    this.#connections = new UserConnections(options);
-    this.#requests = new UserRequests(options.clock);
+    this.#users = users;
   }
 
   accept(socket: Socket, identity: TlsIdentity): void {
     if (this.#tls?.certPem !== identity.certPem)
       this.#tls = { certPem: identity.certPem, server: this.#createServer(identity) };
     this.#tls.server.emit("connection", socket.setKeepAlive(true, KEEP_ALIVE_MS));
-  }
-
-  /** Closes all connections, and admits no more. */
-  close(): void {
-    this.#isClosed = true;
-    this.#connections.closeAll();
   }
 
   #createServer({ caPem: ca, certPem: cert, keyPem: key }: TlsIdentity): Server {
@@ -62,21 +48,11 @@ export class UserServer {
   }
 
   async #admit(socket: TLSSocket, caPem: string): Promise<void> {
-    const { api, clock, proven } = this.#options;
     const { caller, problem } = certifiedUser(socket, caPem);
-    const deadline = { clock, ms: AUTHENTICATE_MS, what: "looking up the user" };
     // The lookup comes first because it explains an expiry better than TLS does.
-    const user = await withDeadline(deadline, (signal) => api.authenticate(caller, signal));
+    const user = await this.#users.authenticate(caller);
     if (problem !== undefined) throw problem;
-    if (socket.destroyed || socket.readableEnded || this.#isClosed) {
-      socket.destroy();
-      return;
-    }
-    const { name } = user.spec;
-    this.#connections.add(socket, { user, keyHash: caller.keyHash });
-    proven(caller.addr);
-    const admit = (signal: AbortSignal): Promise<void> => this.#requests.admit(name, signal);
-    api.acceptAs(socket, { caller: { ...caller, name }, isOnUnixSocket: false, admit });
+    if (this.#users.accept(socket, caller, user)) this.#options.proven(caller.addr);
   }
 
   #reject(socket: TLSSocket, error: unknown): void {

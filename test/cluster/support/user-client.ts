@@ -25,16 +25,20 @@ export const RPCS: readonly string[] = [...Object.keys(ControlService), ...Objec
 /** No object has this name. As an image, it is not looked up on Docker Hub. */
 const MISSING = "127.0.0.1:1/none";
 
-const RELAY = `const net = require("node:net"), [path, host] = process.argv.slice(1);
-net.createServer((a) => { const b = net.connect(2377, host); require("node:stream").pipeline(a, b, a, () => {}); })
+const RELAY = `const net = require("node:net"), [path, host, port] = process.argv.slice(1);
+net.createServer((a) => { const b = net.connect(port, host); require("node:stream").pipeline(a, b, a, () => {}); })
   .listen(path, () => console.log("ready"));
 process.stdin.on("end", process.exit).resume();`;
 
 /** Returns a Unix socket that leads to the node's cluster port, which only the lab's namespaces can reach. */
-export async function relayClusterPort(lab: TestLab, node: string): Promise<string> {
-  const path = `${lab.scratch}/${node}.sock`;
+export function relayClusterPort(lab: TestLab, node: string): Promise<string> {
+  return relayPort(lab, node, 2377);
+}
+
+export async function relayPort(lab: TestLab, node: string, port: number): Promise<string> {
+  const path = `${lab.scratch}/${node}-${port}.sock`;
   const netns = `--net=/run/netns/${labNodePaths(lab.lab.name, node).netns}`;
-  const child = spawn("nsenter", [netns, process.execPath, "-e", RELAY, path, lab.address(node)]);
+  const child = spawn("nsenter", [netns, process.execPath, "-e", RELAY, path, lab.address(node), String(port)]);
   after(() => child.kill());
   await once(child.stdout, "data");
   return path;

@@ -19,6 +19,7 @@ export function restrictLocalReads({ local }: GateDeps, user: NormalizedUser): H
       const { visibleInfo } = await import("../../../../manager/index.ts");
       return visibleInfo(await local.info(request, context));
     },
+    createDashboardLink: local.createDashboardLink,
     // History queries mask their results themselves, because only they have the objects.
     openPast: local.openPast,
     readPast: local.readPast,

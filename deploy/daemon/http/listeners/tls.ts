@@ -10,20 +10,37 @@ const HANDSHAKE_MS = 30_000;
 
 /** The returned server does not listen. The caller passes connections to it. Throws InvalidArgument naming the flag. */
 export async function openTls(files: NonNullable<ApiOptions["tls"]>): Promise<Server> {
-  const read = async (flag: keyof typeof files): Promise<string> => {
-    try {
-      const pem = (await readSmallFile(files[flag])).replace(/^\uFEFF/, "");
-      if (flag === "tlskey") createPrivateKey({ key: pem, passphrase: "" });
-      else new X509Certificate(pem);
-      return pem;
-    } catch (error) {
-      const wanted = flag === "tlskey" ? "a key without a passphrase" : "a certificate";
-      const message = `--${flag} ${files[flag]} must be ${wanted} in PEM format: ${errorText(error)}`;
-      throw new SwarmError("InvalidArgument", message, { cause: error });
-    }
-  };
-  const [ca, cert, key] = [await read("tlscacert"), await read("tlscert"), await read("tlskey")];
-  if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
-    throw new SwarmError("InvalidArgument", `--tlskey ${files.tlskey} does not match --tlscert ${files.tlscert}`);
-  return createServer({ ca, cert, key, requestCert: true, rejectUnauthorized: true, handshakeTimeout: HANDSHAKE_MS });
+  const ca = await readPem({ flag: "--tlscacert", path: files.tlscacert, kind: "certificate" });
+  const cert = await readPem({ flag: "--tlscert", path: files.tlscert, kind: "certificate" });
+  const key = await readPem({ flag: "--tlskey", path: files.tlskey, kind: "key" });
+  checkKeyPair({ cert, key });
+  const clients = { requestCert: true, rejectUnauthorized: true, handshakeTimeout: HANDSHAKE_MS };
+  return createServer({ ca: ca.pem, cert: cert.pem, key: key.pem, ...clients });
+}
+
+export interface PemFile {
+  readonly flag: string;
+  readonly path: string;
+  readonly kind: "certificate" | "key";
+  readonly pem: string;
+}
+
+/** Throws InvalidArgument naming the flag. */
+export async function readPem(file: Omit<PemFile, "pem">): Promise<PemFile> {
+  try {
+    const pem = (await readSmallFile(file.path)).replace(/^\uFEFF/, "");
+    if (file.kind === "key") createPrivateKey({ key: pem, passphrase: "" });
+    else new X509Certificate(pem);
+    return { ...file, pem };
+  } catch (error) {
+    const wanted = file.kind === "key" ? "a key without a passphrase" : "a certificate";
+    const message = `${file.flag} ${file.path} must be ${wanted} in PEM format: ${errorText(error)}`;
+    throw new SwarmError("InvalidArgument", message, { cause: error });
+  }
+}
+
+/** Throws InvalidArgument naming the flags. */
+export function checkKeyPair({ cert, key }: Readonly<Record<"cert" | "key", PemFile>>): void {
+  if (!new X509Certificate(cert.pem).checkPrivateKey(createPrivateKey(key.pem)))
+    throw new SwarmError("InvalidArgument", `${key.flag} ${key.path} does not match ${cert.flag} ${cert.path}`);
 }

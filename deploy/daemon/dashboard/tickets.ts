@@ -1,0 +1,65 @@
+// The tickets that let the dashboard's process connect as a user. Each is bound to the key that requested a link.
+
+import { randomBytes } from "node:crypto";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { UserCaller } from "../remote/api.ts";
+
+/** More than the number of credentials that a cluster can have. */
+export const TICKETS_MAX = 2_048;
+/** From the user's last link. Longer than the session that the link starts. */
+export const TICKET_LIFETIME_MS: number = 13 * 3_600_000;
+
+export interface TicketsOptions {
+  readonly clock: Clock;
+  /** Throws Unauthenticated unless the key is valid. It must work without a quorum, which signs nobody out. */
+  readonly find: (keyHash: string) => unknown;
+}
+
+export class Tickets {
+  readonly #options: TicketsOptions;
+  readonly #issued = new Map<string, { readonly caller: UserCaller; readonly untilMs: number }>();
+
+  constructor(options: TicketsOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the key's existing ticket if it has one. Throws ResourceExhausted. */
+  issue(caller: UserCaller): string {
+    const [existing] = this.#issued.entries().find(([, each]) => each.caller.keyHash === caller.keyHash) ?? [];
+    if (existing === undefined && this.#issued.size >= TICKETS_MAX)
+      throw new SwarmError("ResourceExhausted", `${TICKETS_MAX} credentials use this dashboard; try again later`);
+    const ticket = existing ?? randomBytes(32).toString("base64url");
+    const untilMs = this.#options.clock.monotonicMs() + TICKET_LIFETIME_MS;
+    // The browser's address is known only to the dashboard's process, whose claims do not belong in the audit log.
+    this.#issued.set(ticket, { caller: { ...caller, addr: "dashboard" }, untilMs });
+    return ticket;
+  }
+
+  /** Throws Unauthenticated. */
+  callerOf(ticket: string): UserCaller {
+    const found = this.#issued.get(ticket);
+    if (found === undefined) throw new SwarmError("Unauthenticated", "the session has ended");
+    return found.caller;
+  }
+
+  /** Removes the tickets that are no longer valid, and returns them. */
+  sweep(): readonly { readonly ticket: string; readonly reason: string }[] {
+    return [...this.#issued].flatMap(([ticket, { caller, untilMs }]) => {
+      const reason = this.#options.clock.monotonicMs() >= untilMs ? "the session has ended" : this.#problemOf(caller);
+      if (reason === undefined) return [];
+      this.#issued.delete(ticket);
+      return [{ ticket, reason }];
+    });
+  }
+
+  #problemOf({ keyHash }: UserCaller): string | undefined {
+    try {
+      this.#options.find(keyHash);
+      return undefined;
+    } catch (error) {
+      if (!isSwarmError(error, "Unauthenticated")) throw error;
+      return error.message;
+    }
+  }
+}

@@ -1,0 +1,40 @@
+// The process that serves a manager's dashboard. It is separate from the daemon, so that rendering views and parsing
+// stack files cannot stall or crash a manager. The daemon restarts it after any failure.
+
+import type { Socket } from "node:net";
+import { errorText } from "../../../proto/base/errors.ts";
+import { type Dashboard, openDashboard } from "../server/dashboard.ts";
+import { dropRoot, exitWithParent, yieldToDaemon } from "./confine.ts";
+import type { DaemonMessage, ServerMessage } from "./messages.ts";
+import { TicketHolder } from "./ticket-holder.ts";
+
+// A failure to send means that the daemon is gone, which ends this process.
+const send = (message: ServerMessage): void => void process.send?.(message, () => undefined);
+let running: { readonly dashboard: Dashboard; readonly tickets: TicketHolder } | undefined;
+
+async function start({ settings, tls }: Extract<DaemonMessage, { type: "start" }>): Promise<void> {
+  yieldToDaemon();
+  await exitWithParent();
+  const dashboard = await openDashboard({ listen: settings.listen, origins: settings.origins, tls });
+  // No request is read before this, because the event loop has not polled since the server began to listen.
+  dropRoot();
+  running = { dashboard, tickets: new TicketHolder(settings.cluster, send) };
+  send({ type: "listening" });
+}
+
+function receive(message: DaemonMessage, socket: Socket | undefined): void {
+  if (message.type === "start")
+    start(message).catch((error: unknown) => {
+      process.send?.({ type: "failed", message: errorText(error) } satisfies ServerMessage, () => process.exit(1));
+    });
+  else if (running === undefined) throw new Error(`the daemon sent "${message.type}" before the server listened`);
+  else if (message.type === "ping") send({ type: "reply", id: message.id, text: "" });
+  else if (message.type === "certificate") running.dashboard.setCertificate(message.tls);
+  else if (message.type === "revoke") running.tickets.revoke(message);
+  else if (message.type === "link")
+    send({ type: "reply", id: message.id, text: running.dashboard.link(running.tickets.accessOf(message.ticket)) });
+  else running.tickets.settle(message, socket);
+}
+
+process.on("disconnect", () => process.exit(0));
+process.on("message", (message: DaemonMessage, socket) => receive(message, socket as Socket | undefined));
