@@ -90,6 +90,7 @@ export async function openPort(t: TestContext) {
     port,
     shared,
     state,
+    users,
     addUser: async (name: string, lifetimeMs = 3_600_000): Promise<TlsIdentity> => {
       const { privateKey, publicKey } = newUserKey();
       const expiresAtMs = dated.now() + lifetimeMs;

@@ -1,0 +1,212 @@
+// The dashboard that managers serve to users, and `tsswarm dashboard` with a user's context and for a lab. m1 has it off,
+// m2 uses the user CA, and m3 a supplied certificate.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { after, test } from "node:test";
+import { connect } from "node:tls";
+import type { Page } from "playwright-core";
+import { BIN_DIR, daemonPid } from "../../../deploy/lab/process.ts";
+import { labUp } from "../../../deploy/lab/up-down.ts";
+import { writeServerCertificate } from "../../support/server-certificate.ts";
+import { type TestUser, createTestUser } from "../../support/users.ts";
+import { DEMO } from "../support/network-probes.ts";
+import type { Ran } from "../support/program.ts";
+import { openTestLab } from "../support/test-lab.ts";
+import { bound, eventually } from "../support/timeouts.ts";
+import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { openForward } from "./support/forward.ts";
+
+const PORT = 7443;
+const SECRET = "hunter2";
+/** Chromium trusts only the CAs of its account, so Node verifies the certificates instead. */
+const UNVERIFIED = { ignoreHTTPSErrors: true };
+
+// It would take precedence over TSSWARM_CONTEXT_DATA.
+delete process.env["TSSWARM_CONTEXT"];
+const dir = mkdtempSync(`${tmpdir()}/tsswarm-team-`);
+after(() => rmSync(dir, { recursive: true }));
+const files = { cert: `${dir}/cert.pem`, key: `${dir}/key.pem` };
+const suppliedCa = await writeServerCertificate(files);
+const [toM2, toM3, toClusterPort] = [await openForward(), await openForward(), await openForward()];
+const served = (port: number) => ["--dashboard-addr", "0.0.0.0", "--dashboard-url", `https://localhost:${port}`];
+const daemonFlags = {
+  m2: served(toM2.port),
+  m3: [...served(toM3.port), "--dashboard-cert", files.cert, "--dashboard-key", files.key],
+};
+const lab = await openTestLab({
+  name: "team",
+  managers: 3,
+  workers: 0,
+  up: (planned) => labUp({ ...planned, daemonFlags }, bound()),
+});
+lab.adopt({ ...lab.lab, daemonFlags });
+await Promise.all([toM2.to(lab, "m2", PORT), toM3.to(lab, "m3", PORT), toClusterPort.to(lab, "m2", 2377)]);
+const vera = await createTestUser(lab.control, { name: "vera", role: "viewer" });
+const ada = await createTestUser(lab.control, { name: "ada", role: "admin" });
+await lab.create("web", "--replicas", "0", "--env", `PASSWORD=${SECRET}`, DEMO);
+const browser = await launchBrowser();
+
+function runAs(user: TestUser, nodes: readonly string[], flag: string): Promise<Ran> {
+  const endpoints = nodes.map((node) => `tcp://${lab.address(node)}:2377`);
+  const env = { TSSWARM_CONTEXT_DATA: JSON.stringify({ ...user.file, endpoints }) };
+  return lab.on("m2", ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, "dashboard", flag], { env });
+}
+
+async function linkFor(user: TestUser, ...nodes: readonly string[]): Promise<string> {
+  const { code, stderr, stdout } = await runAs(user, nodes, "--link");
+  assert.equal(code, 0, stderr);
+  return stdout.trim();
+}
+
+async function signIn(user: TestUser, node: string): Promise<Page> {
+  const page = await openPage(browser, await linkFor(user, node), UNVERIFIED);
+  await page.getByText(user.user.spec.name, { exact: true }).first().waitFor();
+  return page;
+}
+
+async function verify(port: number, ca: string): Promise<void> {
+  const socket = connect({ host: "127.0.0.1", port, servername: "localhost", ca });
+  await once(socket, "secureConnect").finally(() => socket.destroy());
+}
+
+/** The process that listens on the dashboard's port. */
+async function serverPid(node: string): Promise<number | undefined> {
+  const pid = /pid=(\d+)/.exec((await lab.on(node, ["ss", "-Htlnp", `sport = :${PORT}`])).stdout)?.[1];
+  return pid === undefined ? undefined : Number(pid);
+}
+
+async function untilListening(node: string, isExpected: boolean): Promise<void> {
+  const check = async () => ((await serverPid(node)) !== undefined) === isExpected || undefined;
+  await eventually(check, () => `${node} listens: ${isExpected}`, { stepMs: 200 });
+}
+
+/** Everything that the server sends for the service's settings. */
+async function receivedSettings(page: Page): Promise<string> {
+  let received = "";
+  page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += payload.toString())));
+  await page.goto("/services/web/settings");
+  return eventually(() => (received.includes("PASSWORD=") ? received : undefined));
+}
+
+test("it is off by default, and --link finds a manager that serves it", async () => {
+  assert.equal(await serverPid("m1"), undefined);
+  const { code, stderr } = await runAs(vera, ["m1"], "--link");
+  assert.equal(code, 1);
+  assert.match(stderr, /manager m1 does not serve the dashboard: start its daemon with --dashboard-addr/);
+  assert.ok((await linkFor(vera, "m1", "m2")).startsWith(`https://localhost:${toM2.port}/#`));
+});
+
+test("root gets no link", async () => {
+  const { code, stderr, stdout } = await lab.tsswarm("m2", ["dashboard", "--link"]);
+  assert.deepEqual([code, stdout], [1, ""]);
+  assert.match(stderr, /signs in only users, never root: use the --context of a user/);
+});
+
+test("the certificate is from the context's CA, or the supplied one, which can be renewed", async () => {
+  const userCa = (await runAs(vera, ["m2"], "--ca")).stdout;
+  await verify(toM2.port, userCa);
+  await signIn(vera, "m3");
+  await verify(toM3.port, suppliedCa);
+  await assert.rejects(verify(toM3.port, userCa));
+  writeFileSync(files.key, "half written");
+  await linkFor(vera, "m3");
+  await verify(toM3.port, suppliedCa);
+  const renewedCa = await writeServerCertificate(files);
+  await linkFor(vera, "m3");
+  await verify(toM3.port, renewedCa);
+});
+
+test("the server is an unprivileged child with an empty environment", async () => {
+  const pid = await serverPid("m2");
+  const status = readFileSync(`/proc/${pid}/status`, "utf8");
+  assert.match(status, new RegExp(`^PPid:\\s+${daemonPid(lab.lab, "m2")}$`, "m"));
+  assert.match(status, /^Uid:(\s+65534){4}\nGid:(\s+65534){4}$/m);
+  assert.match(status, /^Groups:\s*$/m);
+  assert.match(status, /^CapEff:\s+0+$/m);
+  assert.doesNotMatch(readFileSync(`/proc/${pid}/environ`, "utf8"), /PATH|PROXY/);
+});
+
+test("calls are made as the user: a viewer's data is masked, and an admin's is not", async () => {
+  assert.ok(!(await receivedSettings(await signIn(vera, "m2"))).includes(SECRET));
+  assert.ok((await receivedSettings(await signIn(ada, "m2"))).includes(SECRET));
+});
+
+test("a link works once", async () => {
+  const link = await linkFor(vera, "m2");
+  await openPage(browser, link, UNVERIFIED);
+  const second = await browser.newPage(UNVERIFIED);
+  await second.goto(link);
+  await second.getByText("The link was already used").waitFor();
+});
+
+test("removing a user signs their page out, and only theirs", async () => {
+  const page = await signIn(await createTestUser(lab.control, { name: "gone", role: "admin" }), "m2");
+  const other = await signIn(vera, "m2");
+  await lab.run("user", "rm", "gone");
+  await page.getByText("This credential was rotated or its user was removed").waitFor();
+  await checkPage(page);
+  await other.goto("/services");
+  await other.getByRole("link", { name: "web", exact: true }).waitFor();
+});
+
+test("a server that is killed is replaced", async () => {
+  const [daemon, pid] = [daemonPid(lab.lab, "m2"), await serverPid("m2")];
+  assert.ok(pid !== undefined);
+  process.kill(pid, "SIGKILL");
+  await signIn(vera, "m2");
+  assert.notEqual(await serverPid("m2"), pid);
+  assert.equal(daemonPid(lab.lab, "m2"), daemon);
+});
+
+test("`tsswarm dashboard` serves a user's context on loopback", async () => {
+  const context = { ...vera.file, endpoints: [`tcp://127.0.0.1:${toClusterPort.port}`] };
+  const { link, stop } = await startDashboard(["dashboard"], { TSSWARM_CONTEXT_DATA: JSON.stringify(context) });
+  const page = await openPage(browser, link);
+  await page.getByText("vera", { exact: true }).first().waitFor();
+  assert.ok(!(await receivedSettings(page)).includes(SECRET));
+  stop();
+});
+
+test("it is served only while the node is a manager", async () => {
+  await lab.run("node", "demote", "m3");
+  await untilListening("m3", false);
+  const { stderr } = await lab.tsswarm("m3", ["dashboard"]);
+  assert.match(stderr, /this node is not a manager/);
+  await lab.run("node", "promote", "m3");
+  await untilListening("m3", true);
+  await signIn(vera, "m3");
+});
+
+test("a lost quorum signs nobody out, and --lab moves on to another manager", async () => {
+  const team = await signIn(vera, "m2");
+  await team.goto("/services");
+  await Promise.all([lab.kill("m1"), lab.kill("m3")]);
+  await untilListening("m3", false);
+  await team
+    .getByText(/quorum/)
+    .first()
+    .waitFor();
+  const local = await openPage(browser, (await startDashboard(["dashboard", "--lab", lab.lab.name])).link);
+  await local.goto("/services");
+  await local
+    .getByText(/quorum/)
+    .first()
+    .waitFor();
+
+  const deploy = async (name: string) => {
+    const create = () => lab.tsswarm("m3", ["service", "create", "-d", "--name", name, "--replicas", "0", DEMO]);
+    await eventually(async () => {
+      const { code, stderr } = await create();
+      return code === 0 || stderr.includes("already exists") || undefined;
+    });
+  };
+  await Promise.all([lab.start("m1"), lab.start("m3")]);
+  await deploy("after-quorum");
+  for (const page of [team, local]) await page.getByRole("link", { name: "after-quorum" }).waitFor();
+  await lab.kill("m2");
+  await deploy("after-failover");
+  await local.getByRole("link", { name: "after-failover" }).waitFor();
+});

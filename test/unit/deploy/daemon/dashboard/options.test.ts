@@ -1,0 +1,64 @@
+// The daemon's dashboard flags, and the checks of its certificate and port.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { checkPort } from "../../../../../deploy/daemon/dashboard/checks.ts";
+import { hostsOf, settingsOf } from "../../../../../deploy/daemon/dashboard/settings.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
+import { validateOptions } from "../../../../../deploy/daemon/validate.ts";
+import { defined } from "../../../../../proto/base/assert.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
+import { writeServerCertificate } from "../../../../support/server-certificate.ts";
+
+const parse = (line: string) => parseDaemonOptions(line.replaceAll("+", "--dashboard-").split(" "));
+
+test("the dashboard is off by default, and its flags must fit together", () => {
+  assert.equal(parseDaemonOptions([]).dashboard, undefined);
+  for (const [line, error] of [
+    ["+addr example.com", /invalid --dashboard-addr .* such as 0.0.0.0:7443/],
+    ["+url https://a.example", /need --dashboard-addr/],
+    ["+addr :1 +url http://a.example", /invalid --dashboard-url/],
+    ["+addr :1 +url https://a.example/path", /invalid --dashboard-url/],
+    ["+addr :1 +url https://me@a.example", /invalid --dashboard-url/],
+    ["+addr :1 +cert /c", /must both be set/],
+    ["+addr :1 +cert c +key /k", /absolute paths/],
+    ["+addr :1 +cert /c +key /k", /needs --dashboard-url/],
+  ] as const)
+    assert.throws(() => parse(line), error, line);
+});
+
+test("links and the certificate use the URL, the listen address or the manager's own names", () => {
+  const settings = (line: string) => settingsOf(defined(parse(line).dashboard, "flags"), ["192.0.2.1", "M1"]);
+  assert.deepEqual(settings("+addr 0.0.0.0").origins, ["https://192.0.2.1:7443", "https://m1:7443"]);
+  assert.deepEqual(settings("+addr :443").origins, ["https://192.0.2.1", "https://m1"]);
+  assert.deepEqual(hostsOf(settings("+addr [2001:db8::1]:1")), ["2001:db8::1", "192.0.2.1", "m1"]);
+  assert.deepEqual(settings("+addr :1 +url https://A.example:443/").origins, ["https://a.example"]);
+});
+
+test("--validate checks the dashboard's certificate", async (t) => {
+  const dir = mkdtempSync(`${tmpdir()}/tsswarm-dashboard-`);
+  t.after(() => rmSync(dir, { recursive: true }));
+  for (const name of ["a", "b"])
+    await writeServerCertificate({ cert: `${dir}/${name}.crt`, key: `${dir}/${name}.key` });
+  const validate = (cert: string, key: string) =>
+    validateOptions(parse(`+addr :1 +url https://localhost +cert ${dir}/${cert} +key ${dir}/${key}`));
+  await validate("a.crt", "a.key");
+  await assert.rejects(validate("a.crt", "b.key"), /--dashboard-key .* does not match --dashboard-cert/);
+  await assert.rejects(validate("none", "a.key"), /--dashboard-cert .* must be a certificate .*ENOENT/);
+  await assert.rejects(validate("a.crt", "a.crt"), /--dashboard-key .* must be a key/);
+});
+
+test("a dashboard port that is in use is reported", async () => {
+  const server = createServer().unref();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const addr = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const { signal } = new AbortController();
+  const impatient = { ...systemClock, sleep: () => Promise.resolve() };
+  await assert.rejects(checkPort(addr, impatient, signal), /in use.*choose another --dashboard-addr/);
+  const releasing = { ...systemClock, sleep: async () => void (await once(server.close(), "close")) };
+  await checkPort(addr, releasing, signal);
+});
