@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { Worker } from "node:worker_threads";
 
 const NOBODY = 65_534;
@@ -15,11 +15,7 @@ setInterval(() => process.ppid === parent || process.kill(process.pid, "SIGKILL"
 /** Under CPU or memory pressure, the daemon comes first. This process would otherwise inherit its protection. */
 export function yieldToDaemon(): void {
   writeFileSync("/proc/self/oom_score_adj", String(OOM_SCORE_ADJUST));
-  try {
-    setPriority(NICE);
-  } catch {
-    // The daemon already runs at a lower priority.
-  }
+  setPriority(Math.max(NICE, getPriority()));
 }
 
 /** Uses a worker thread, because a busy main thread would hold the port that the next daemon needs. */
