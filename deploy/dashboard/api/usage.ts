@@ -17,7 +17,7 @@ export interface ClusterUsage {
   readonly total?: NodeUsage | undefined;
 }
 
-/** I/O is in bytes per second. A limit of 0 means unlimited. */
+/** For a node, `cpus` is the share of all its CPUs. I/O is in bytes per second. A limit of 0 means unlimited. */
 export type UsageField = "cpus" | "memoryBytes" | "memoryLimitBytes" | "received" | "sent" | "read" | "written";
 export type Sample = Readonly<Record<UsageField | "atMs", number>>;
 

@@ -100,7 +100,7 @@ function nodeUsage(usage: Usage): NodeUsage {
 function sampleOf(usage: Usage, atMs: number): Sample {
   return {
     atMs,
-    cpus: rounded(usage.cpus),
+    cpus: rounded(usage.cpus / (usage.cpusTotal || 1)),
     memoryBytes: rounded(usage.memoryBytes),
     memoryLimitBytes: rounded(usage.memoryLimitBytes),
     received: rounded(usage.received),

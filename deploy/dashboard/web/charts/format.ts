@@ -15,7 +15,6 @@ export function rateText(bytes: number): string {
   return `${bytesText(bytes)}/s`;
 }
 
-/** As in `docker stats`, 100% is one CPU. */
 export function cpuText(cpus: number): string {
   return `${numberText(Number((cpus * 100).toFixed(2)))}%`;
 }

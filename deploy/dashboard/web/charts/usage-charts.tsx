@@ -42,7 +42,9 @@ export function UsageCharts({ node = "", service = "" }: { readonly service?: st
             </button>
           ))}
         </div>
-        <span class="muted">{service === "" ? "" : "The sum of all tasks. "}100% is one CPU.</span>
+        <span class="muted">
+          {service === "" ? "Network and disk I/O are those of containers." : "The sum of all tasks. 100% is one CPU."}
+        </span>
       </div>
       {at === "" && (
         <FollowCurrent

@@ -125,8 +125,14 @@ function* updateProblems(service: NormalizedService): Generator<Problem> {
       label: isRollback(status) && !isPaused(status) ? "Update rolled back" : "Update failed",
       reason: failed.reason,
     };
-  else if (isPaused(status))
-    yield { ...about, label: status.canary > 0 ? "Canary waiting" : "Update paused", reason: status.message };
+  else if (isPaused(status) && status.canary > 0) {
+    const tasks = `${status.canary} task${status.canary === 1 ? "" : "s"}`;
+    yield {
+      ...about,
+      label: "Canary waiting",
+      reason: `update paused after its canary of ${tasks}: promote it or roll back`,
+    };
+  } else if (isPaused(status)) yield { ...about, label: "Update paused", reason: status.message };
 }
 
 function* stackProblems(deployment: Deployment): Generator<Problem> {

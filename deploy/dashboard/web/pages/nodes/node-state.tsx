@@ -1,5 +1,6 @@
 // A node's state and role, combining the stored state with what the leader reports.
 
+import "./nodes.css";
 import type { VNode } from "preact";
 import type { NodeHealth, NodeRow } from "../../../api/nodes.ts";
 import { useView } from "../../connection/calls.ts";
@@ -30,7 +31,7 @@ export function roleText({ id, role }: NodeRow, health: Health): string {
 export function NodeBadges({ node }: { readonly node: NodeRow }): VNode {
   const availability = AVAILABILITIES[node.availability];
   return (
-    <span class="actions">
+    <span class="node-badges">
       <Badge {...node.status} />
       {availability !== undefined && <Badge tone="neutral" label={availability} />}
     </span>
