@@ -1,16 +1,23 @@
-// Serves the views and streams of one signed-in user.
+// Serves the views and streams of one signed-in user. All of the user's pages share one watch, which runs only while
+// a page is open, and one computation of each view.
 
-import { childSignal } from "../../../proto/base/abort.ts";
-import { systemClock } from "../../../proto/base/clock.ts";
-import { invalid } from "../../../proto/base/errors.ts";
-import { Notifier } from "../../../proto/base/notifier.ts";
+import { type ChildAbort, childSignal } from "../../../proto/base/abort.ts";
+import { type Clock, systemClock } from "../../../proto/base/clock.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Params, ViewState } from "../api/protocol.ts";
 import type { Access } from "./access.ts";
 import { STREAMS, VIEWS } from "./calls.ts";
+import { Budget } from "./cluster/budget.ts";
+import { childOfAll, streamClient } from "./cluster/connection.ts";
 import { Feed } from "./cluster/feed.ts";
-import { readPast } from "./cluster/past.ts";
-import { failureOf } from "./failure.ts";
-import type { StreamHandler, ViewHandler } from "./handlers.ts";
+import { Loader, type ViewSpec, noState } from "./cluster/load.ts";
+import { SharedView, type ViewDeps } from "./cluster/shared-view.ts";
+import type { Snapshot } from "./cluster/snapshot.ts";
+import type { StreamHandler } from "./handlers.ts";
+
+/** The watch outlasts the last page by this long, so that a reload does not read the whole cluster again. */
+const LINGER_MS = 10_000;
+const VIEWS_MAX = 256;
 
 export interface ViewRequest {
   readonly name: string;
@@ -24,66 +31,137 @@ export interface StreamRequest {
   readonly input: AsyncIterable<unknown>;
 }
 
+export interface AccountOptions {
+  readonly clock: Clock;
+  /** Shared by all accounts of a process. */
+  readonly budget: Budget;
+  /** Handlers by name. */
+  readonly views: object;
+  readonly streams: object;
+}
+
+const DEFAULTS = { clock: systemClock, budget: new Budget(systemClock), views: VIEWS, streams: STREAMS };
+
+/** What exists while a page is open. */
+interface Active extends ViewDeps {
+  readonly stop: AbortController;
+  readonly views: Map<string, { readonly view: SharedView; readonly stop: AbortController; readers: number }>;
+  calls: number;
+  linger?: () => void;
+}
+
 export class Account {
   /** Aborts when the user must be signed out, with the reason. */
   readonly signal: AbortSignal;
+  readonly #lifetime: ChildAbort;
   readonly #access: Access;
-  readonly #feed: Feed;
+  readonly #options: AccountOptions;
+  #active: Active | undefined;
 
-  constructor(access: Access) {
-    this.signal = access.signal;
+  constructor(access: Access, options: AccountOptions = DEFAULTS) {
+    this.#lifetime = childSignal(access.signal);
+    this.signal = this.#lifetime.signal;
     this.#access = access;
-    this.#feed = new Feed(access);
-    void this.#feed.run(access.signal);
+    this.#options = options;
   }
 
-  /** Yields the current state whenever it may have changed. A slow reader skips states. */
-  async *view({ atMs, name, params }: ViewRequest, signal: AbortSignal): AsyncGenerator<ViewState<unknown>> {
-    const handler = name === "status" ? undefined : (named(VIEWS, name) as ViewHandler<Params, unknown>);
-    const changed = new Notifier();
-    const raise = (): void => changed.raise();
-    this.#feed.listeners.add(raise);
-    const timer = handler?.everyMs === undefined ? undefined : setInterval(raise, handler.everyMs);
+  /** Yields the current state whenever it may have changed. A slow reader skips states. Throws the signal's reason. */
+  async *view({ atMs, name, params }: ViewRequest, parent: AbortSignal): AsyncGenerator<ViewState<unknown>> {
+    if (atMs !== undefined && !(Number.isSafeInteger(atMs) && atMs >= 0))
+      throw invalid(`invalid time ${atMs}: it must be a time after 1970, in milliseconds`);
+    const handler = name === "status" ? undefined : (named(this.#options.views, name) as ViewSpec["handler"]);
+    const call = childOfAll([parent, this.signal]);
+    const { signal } = call;
     try {
-      for (;;) {
-        const { current, status } = this.#feed;
-        if (handler === undefined) yield { value: status };
-        else if (current !== undefined) {
-          try {
-            const [control, local] = [await current.client.control(), await current.client.local()];
-            const live = { snapshot: current.snapshot, control, local, isPast: false, nowMs: Date.now(), signal };
-            yield {
-              value: await handler.load(atMs === undefined ? live : await readPast(local, atMs, signal), params),
-            };
-          } catch (error) {
-            yield { error: failureOf(error) };
-          }
-          if (atMs !== undefined) return;
-        }
-        await systemClock.sleep(handler?.throttleMs ?? 250, signal);
-        await changed.wait(signal);
+      const active = this.#hold(signal);
+      const { feed } = active;
+      if (handler === undefined) for await (const value of feed.changes.follow(() => feed.status, signal)) yield { value };
+      else {
+        const key = JSON.stringify([name, atMs, Object.entries(params).sort(([a], [b]) => (a < b ? -1 : 1))]);
+        yield* share(active, { key, spec: { handler, params, atMs } }, signal).states(signal);
       }
     } finally {
-      clearInterval(timer);
-      this.#feed.listeners.delete(raise);
+      call.abort();
     }
   }
 
   async *stream({ input, name, params }: StreamRequest, parent: AbortSignal): AsyncGenerator {
-    const handler = named(STREAMS, name) as StreamHandler<Params, unknown>;
-    const call = childSignal(parent);
+    const handler = named(this.#options.streams, name) as StreamHandler<Params, unknown>;
+    const call = childOfAll([parent, this.signal]);
     const { signal } = call;
-    const snapshot = async (): Promise<NonNullable<Feed["current"]>["snapshot"]> => {
-      while (this.#feed.current === undefined) await systemClock.sleep(100, signal);
-      return this.#feed.current.snapshot;
-    };
     try {
-      yield* handler({ client: this.#access.connect(signal), env: this.#access.env, snapshot, input, signal }, params);
+      const { feed } = this.#hold(signal);
+      const { epoch } = feed;
+      epoch.addEventListener("abort", () => call.abort(epoch.reason), { signal });
+      const client = streamClient(feed.client(signal), this.#access, signal);
+      const snapshot = (): Promise<Snapshot> => snapshotOf(feed, signal);
+      for await (const item of handler({ client, env: this.#access.env, snapshot, input, signal }, params)) {
+        signal.throwIfAborted();
+        yield item;
+      }
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
     } finally {
       call.abort();
-      call.release();
     }
   }
+
+  /** Keeps the watch running until the signal aborts. */
+  #hold(signal: AbortSignal): Active {
+    signal.throwIfAborted();
+    const active = (this.#active ??= this.#start());
+    active.linger?.();
+    active.calls += 1;
+    const release = (): void => {
+      active.calls -= 1;
+      if (active.calls > 0 || this.signal.aborted) return;
+      active.linger = active.clock.after(LINGER_MS, () => {
+        this.#active = undefined;
+        active.stop.abort();
+      });
+    };
+    signal.addEventListener("abort", release, { once: true });
+    return active;
+  }
+
+  #start(): Active {
+    const { budget, clock } = this.#options;
+    const feed = new Feed(this.#access, clock);
+    const stop = childOfAll([this.signal]);
+    const active: Active = { feed, loader: new Loader(feed, clock), budget, clock, stop, views: new Map(), calls: 0 };
+    void feed.run(stop.signal).catch((error: unknown) => {
+      active.linger?.();
+      if (!stop.signal.aborted) this.#lifetime.abort(error);
+    });
+    return active;
+  }
+}
+
+/** Keeps the view running until the signal aborts. */
+function share(active: Active, { key, spec }: { key: string; spec: ViewSpec }, signal: AbortSignal): SharedView {
+  const { views } = active;
+  if (!views.has(key) && views.size >= VIEWS_MAX)
+    throw new SwarmError("ResourceExhausted", `your pages show ${VIEWS_MAX} different views: close some, then reload`);
+  const shared = views.get(key) ?? { view: new SharedView(spec, active), stop: new AbortController(), readers: 0 };
+  views.set(key, shared);
+  shared.readers += 1;
+  if (shared.readers === 1) void shared.view.run(shared.stop.signal);
+  const release = (): void => {
+    shared.readers -= 1;
+    if (shared.readers > 0) return;
+    views.delete(key);
+    shared.stop.abort();
+  };
+  signal.addEventListener("abort", release, { once: true });
+  return shared.view;
+}
+
+/** Throws Unavailable if the cluster is down and there is no earlier state. */
+async function snapshotOf(feed: Feed, signal: AbortSignal): Promise<Snapshot> {
+  for await (const state of feed.changes.follow(() => feed.state ?? (feed.isDown ? "down" : undefined), signal))
+    if (state === "down") break;
+    else return state.snapshot;
+  throw noState();
 }
 
 function named(handlers: object, name: string): unknown {

@@ -27,10 +27,15 @@ export interface ViewHandler<Params, Value> {
   readonly throttleMs?: number;
   /** Also load at this interval, for data that is not in the store. */
   readonly everyMs?: number;
+  /**
+   * For a view that makes calls: a change of the cluster loads it again only if one of these values is another object.
+   * Objects and the results of `tasksOf` and `tasksOn` keep their identity until they change.
+   */
+  readonly dependsOn?: (snapshot: Snapshot, params: Partial<Params>) => readonly unknown[];
 }
 
 export interface StreamContext {
-  /** Closed when the stream ends. */
+  /** Its RPCs use a shared connection, so each must be given `signal`. */
   readonly client: DaemonClient;
   readonly env: Access["env"];
   /** Waits for the current state. */

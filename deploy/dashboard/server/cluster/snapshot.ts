@@ -38,7 +38,33 @@ export interface Snapshot {
   tasksOn(nodeId: string): readonly NormalizedTask[];
 }
 
-type Index = ReadonlyMap<string, readonly NormalizedTask[]>;
+/** Groups tasks by a key. A group's list is the same object until one of its tasks changes. */
+class TaskIndex {
+  readonly #groups = new Map<string, Map<string, NormalizedTask>>();
+  readonly #lists = new Map<string, readonly NormalizedTask[]>();
+
+  get(key: string): readonly NormalizedTask[] {
+    const group = this.#groups.get(key);
+    if (group === undefined) return NO_TASKS;
+    const list = this.#lists.get(key) ?? [...group.values()];
+    this.#lists.set(key, list);
+    return list;
+  }
+
+  set(key: string, task: NormalizedTask): void {
+    this.#groups.set(key, (this.#groups.get(key) ?? new Map<string, NormalizedTask>()).set(task.id, task));
+    this.#lists.delete(key);
+  }
+
+  delete(key: string, task: NormalizedTask): void {
+    const group = this.#groups.get(key);
+    group?.delete(task.id);
+    if (group?.size === 0) this.#groups.delete(key);
+    this.#lists.delete(key);
+  }
+}
+
+const NO_TASKS: readonly NormalizedTask[] = [];
 
 export class Replica implements Snapshot {
   readonly nodes: Map<string, NormalizedNode> = new Map();
@@ -48,15 +74,15 @@ export class Replica implements Snapshot {
   readonly secrets: Map<string, NormalizedFile> = new Map();
   readonly configs: Map<string, NormalizedFile> = new Map();
   readonly deployments: Map<string, Deployment> = new Map();
-  #byService: Index | undefined;
-  #byNode: Index | undefined;
+  readonly #byService = new TaskIndex();
+  readonly #byNode = new TaskIndex();
 
   tasksOf(serviceId: string): readonly NormalizedTask[] {
-    return (this.#byService ??= Map.groupBy(this.tasks.values(), (task) => task.serviceId)).get(serviceId) ?? [];
+    return this.#byService.get(serviceId);
   }
 
   tasksOn(nodeId: string): readonly NormalizedTask[] {
-    return (this.#byNode ??= Map.groupBy(this.tasks.values(), (task) => task.nodeId)).get(nodeId) ?? [];
+    return this.#byNode.get(nodeId);
   }
 
   apply({ action, object }: StoreChange): void {
@@ -70,9 +96,20 @@ export class Replica implements Snapshot {
     else if (object?.$case === "secret") put(this.secrets, normalizeFile(object.value));
     else if (object?.$case === "config") put(this.configs, normalizeFile(object.value));
     else if (object?.$case === "deployment") put(this.deployments, object.value);
-    else if (object?.$case === "task") {
-      put(this.tasks, normalizeTask(object.value));
-      this.#byService = this.#byNode = undefined;
+    else if (object?.$case === "task") this.#applyTask(action, normalizeTask(object.value));
+  }
+
+  #applyTask(action: StoreChange_Action, task: NormalizedTask): void {
+    const old = this.tasks.get(task.id);
+    const isRemoved = action === StoreChange_Action.REMOVE;
+    if (old !== undefined && (isRemoved || old.nodeId !== task.nodeId)) this.#byNode.delete(old.nodeId, old);
+    if (isRemoved) {
+      this.tasks.delete(task.id);
+      this.#byService.delete(task.serviceId, task);
+      return;
     }
+    this.tasks.set(task.id, task);
+    this.#byService.set(task.serviceId, task);
+    this.#byNode.set(task.nodeId, task);
   }
 }
