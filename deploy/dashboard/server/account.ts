@@ -75,7 +75,8 @@ export class Account {
     try {
       const active = this.#hold(signal);
       const { feed } = active;
-      if (handler === undefined) for await (const value of feed.changes.follow(() => feed.status, signal)) yield { value };
+      if (handler === undefined)
+        for await (const value of feed.changes.follow(() => feed.status, signal)) yield { value };
       else {
         const key = JSON.stringify([name, atMs, Object.entries(params).sort(([a], [b]) => (a < b ? -1 : 1))]);
         yield* share(active, { key, spec: { handler, params, atMs } }, signal).states(signal);

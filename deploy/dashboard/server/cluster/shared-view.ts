@@ -73,7 +73,7 @@ export class SharedView {
         loaded = this.#inputs();
         return this.#load(backoff.tries, signal);
       };
-      const isDone = await (isFirst ? load() : budget.run(load, signal));
+      const isDone: boolean = await (isFirst ? load() : budget.run(load, signal));
       isFirst = this.#state?.value === undefined && !isDone;
       if (isDone) backoff.reset();
       const dueMs = isDone ? (atMs === undefined ? handler.everyMs : undefined) : backoff.nextMs();

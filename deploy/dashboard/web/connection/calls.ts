@@ -5,8 +5,23 @@ import type { Streams, Views } from "../../api/calls.ts";
 import { applyPatch } from "../../api/patch.ts";
 import type { Failure, Params, ViewState } from "../../api/protocol.ts";
 import { usePastTime } from "../router.tsx";
-import { useStore } from "../store.ts";
+import { Store, useStore } from "../store.ts";
 import { type Call, connection } from "./connection.ts";
+
+/** A tab that is hidden for this long stops its views, so that forgotten tabs cost the managers nothing. */
+const HIDDEN_MS = 60_000;
+
+const isPaused = new Store(false);
+let pauseTimer: ReturnType<typeof setTimeout> | undefined;
+
+function followVisibility(): void {
+  clearTimeout(pauseTimer);
+  if (document.hidden) pauseTimer = setTimeout(() => isPaused.set(true), HIDDEN_MS);
+  else isPaused.set(false);
+}
+
+document.addEventListener("visibilitychange", followVisibility);
+followVisibility();
 
 export function useIsConnected(): boolean {
   return useStore(connection.state).kind === "open";
@@ -19,7 +34,10 @@ export interface ViewOptions {
   readonly keepsValue?: boolean;
 }
 
-/** Follows a view, at the time in the URL. While the page is disconnected or another time loads, the value remains. */
+/**
+ * Follows a view, at the time in the URL. While the page is disconnected or paused, or another time loads, the
+ * value remains.
+ */
 export function useView<K extends keyof Views>(
   name: K,
   params: Views[K]["params"],
@@ -29,17 +47,18 @@ export function useView<K extends keyof Views>(
   const pastMs = usePastTime();
   const atMs = options.isLive === true ? undefined : pastMs;
   const isConnected = useIsConnected();
+  const isFollowing = !useStore(isPaused) && isConnected;
   const key = JSON.stringify([name, params]);
   const [shown, setShown] = useState<{ readonly key: string; readonly state: State }>();
   useLayoutEffect(() => {
-    if (!isConnected) return undefined;
+    if (!isFollowing) return undefined;
     let state: unknown;
     return connection.call({ type: "view", name, params: params as Params, atMs }, (message) => {
       if (message.type === "patch") setShown({ key, state: (state = applyPatch(state, message.patch)) as State });
       else if (message.type === "end" && message.error !== undefined && connection.state.get().kind === "open")
         setShown({ key, state: { error: message.error } });
     }).close;
-  }, [key, atMs, isConnected]);
+  }, [key, atMs, isFollowing]);
   return (shown?.key === key || options.keepsValue === true ? shown?.state : undefined) ?? {};
 }
 
