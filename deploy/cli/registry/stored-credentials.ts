@@ -16,8 +16,10 @@ export function credentialStoreOptions({ env, signal }: Context): CredentialCont
  * Returns undefined for anonymous access. Unreadable credentials only cause a warning, because many images are public.
  */
 export async function storedCredentials(context: Context, registry: string): Promise<RegistryLogin | undefined> {
+  const env = context.page === undefined ? context.env : context.page.credentialEnv;
+  if (env === undefined) return undefined;
   try {
-    return await readCredentials(registry, credentialStoreOptions(context));
+    return await readCredentials(registry, { ...credentialStoreOptions(context), env });
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
     warn(context, `WARNING: continuing without credentials for ${registry}: ${errorText(error)}`);

@@ -32,18 +32,13 @@ export async function printPlan(context: Context, plan: PlanServiceResponse): Pr
   const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
   const names = new Map(nodes.map(normalizeNode).map(({ id, description }) => [id, description.hostname]));
   for (const warning of plan.warnings) warn(context, warning);
-  print(
-    context,
-    planText(plan, (id) => names.get(id) ?? id),
-  );
+  const nameOf = (id: string): string => names.get(id) ?? id;
+  if (context.page === undefined) print(context, planText(plan, nameOf));
+  else context.page.showTasks(plan, nameOf);
 }
 
 export function planText({ differences, tasks }: PlanServiceResponse, nameOf: (nodeId: string) => string): string {
   const changes = differences.length === 0 ? ["No changes."] : differences;
-  const counts = Object.values(PlannedTask_Action).flatMap((action) => {
-    const count = tasks.filter((task) => task.action === action).length;
-    return count === 0 ? [] : [`${count} ${ACTIONS[action].done}`];
-  });
   const rows = tasks.map((task) => [
     ACTIONS[task.action].sign,
     task.name,
@@ -51,11 +46,18 @@ export function planText({ differences, tasks }: PlanServiceResponse, nameOf: (n
     ...(task.error === "" ? [] : [task.error]),
   ]);
   const placed = rows.length === 0 ? "" : `\n${table([["", "TASK", "NODE", "WHY NOT"], ...rows])}`;
-  const summary = counts.length === 0 ? "No tasks." : `Tasks: ${counts.join(", ")}.`;
-  return `${changes.map((line) => `${line}\n`).join("")}${placed}\n${summary} Nothing was changed.\n`;
+  return `${changes.map((line) => `${line}\n`).join("")}${placed}\n${taskSummary(tasks)} Nothing was changed.\n`;
 }
 
-function nodeText({ action, nodeId, newNodeId }: PlannedTask, nameOf: (nodeId: string) => string): string {
+export function taskSummary(tasks: readonly PlannedTask[]): string {
+  const counts = Object.values(PlannedTask_Action).flatMap((action) => {
+    const count = tasks.filter((task) => task.action === action).length;
+    return count === 0 ? [] : [`${count} ${ACTIONS[action].done}`];
+  });
+  return counts.length === 0 ? "No tasks." : `Tasks: ${counts.join(", ")}.`;
+}
+
+export function nodeText({ action, nodeId, newNodeId }: PlannedTask, nameOf: (nodeId: string) => string): string {
   const [before, after] = [nodeId, newNodeId].map((id) => (id === "" ? "nowhere" : nameOf(id)));
   if (action === PlannedTask_Action.CREATE) return after ?? "";
   if (action === PlannedTask_Action.REMOVE || before === after) return before ?? "";

@@ -26,7 +26,7 @@ export async function rollbackService(context: Context, ref: string, options: Ro
   await converge(context, { ...convergeTarget(service), quiet: options.quiet, isRollback: true });
 }
 
-async function earlierSpec(
+export async function earlierSpec(
   context: Context,
   { id, previousSpec }: Service,
   to: number,

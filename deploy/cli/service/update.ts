@@ -136,6 +136,9 @@ function updateWithRollback(context: Context, ref: string, given: FlagValues): P
 }
 
 function canaryOf({ canary }: FlagValues): { readonly canary?: number } {
-  if (typeof canary !== "string") return {};
-  return { canary: parseIntegerFlag(canary, { flag: "--canary", min: 1, max: 100_000 }) };
+  return typeof canary === "string" ? { canary: parseCanary(canary) } : {};
+}
+
+export function parseCanary(text: string): number {
+  return parseIntegerFlag(text, { flag: "--canary", min: 1, max: 100_000 });
 }

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import type { Command } from "commander";
 import type { Allowance } from "../../../proto/model/service/privileges.ts";
-import type { Project } from "../../docker/compose/load.ts";
+import type { LoadRequest, Project } from "../../docker/compose/load.ts";
 import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
@@ -31,17 +31,21 @@ export async function readProject(context: Context, options: FileOptions, name?:
   const { loadProject } = await import("../../docker/compose/load.ts");
   const parted = (given: readonly string[] = []): readonly string[] => given.flatMap((each) => each.split(","));
   const paths = parted(options.composeFile).filter((path) => path !== "");
-  const stdin = paths.includes("-") ? await readInput(addAbortSignal(context.signal, context.stdin)) : undefined;
   return loadProject({
     paths,
     envFiles: options.envFile ?? [],
     profiles: parted(options.profile),
     interpolates: options.skipInterpolation !== true,
     name,
-    cwd: resolve(),
     env: context.env,
-    files: diskFiles(stdin),
+    ...(await filesOf(context, paths)),
   });
+}
+
+async function filesOf(context: Context, paths: readonly string[]): Promise<Pick<LoadRequest, "cwd" | "files">> {
+  if (context.page !== undefined) return { cwd: resolve("/"), files: context.page.files };
+  const stdin = paths.includes("-") ? await readInput(addAbortSignal(context.signal, context.stdin)) : undefined;
+  return { cwd: resolve(), files: diskFiles(stdin) };
 }
 
 /** Prints a warning for each ignored setting. Throws SwarmError, naming the file and the line. */
@@ -50,7 +54,7 @@ export async function readStack(
   name: string,
   options: FileOptions & { readonly build?: boolean; readonly allow?: readonly Allowance[] },
 ): Promise<ConvertedStack> {
-  keepOutOfCoreFiles();
+  if (context.page === undefined) keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // Print these first, because an unset variable is often the cause of a later error.
   for (const line of [...project.reading.warnings.lines(), ...project.reading.hints.lines()]) warn(context, line);

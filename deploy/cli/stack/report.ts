@@ -62,5 +62,5 @@ export function planLines(steps: readonly PlannedStep[]): readonly string[] {
 
 export function planSummary(steps: readonly PlannedStep[]): string {
   const count = (sign: string): number => steps.filter(({ action }) => SIGNS[action] === sign).length;
-  return `${count("+")} to create, ${count("~")} to update, ${count("-")} to remove, ${count("=")} unchanged. Nothing was changed.`;
+  return `${count("+")} to create, ${count("~")} to update, ${count("-")} to remove, ${count("=")} unchanged.`;
 }

@@ -1,5 +1,105 @@
-// The views of the forms of actions.
+// The actions that a page can plan and run, and the views behind their buttons and forms.
 
-export type ActionViews = Readonly<Record<never, never>>;
+import type { Stream, View } from "./common.ts";
+import type { Failure } from "./protocol.ts";
 
-export type ActionStreams = Readonly<Record<never, never>>;
+export const STACK_FILE_BYTES_MAX: number = 512 * 1024;
+
+export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
+export type Variable = readonly [name: string, value: string];
+
+/** Values are text as typed. The CLI's parsers check them. */
+export type ServiceChange =
+  | { readonly kind: "scale"; readonly replicas: string }
+  /** An empty `canary` updates all tasks. */
+  | { readonly kind: "image"; readonly image: string; readonly canary: string }
+  | { readonly kind: "env"; readonly set: readonly Variable[]; readonly remove: readonly string[] }
+  | { readonly kind: "limits"; readonly limits: Readonly<Partial<Record<Limit, string>>> }
+  /** Revision 0 is the previous specification. */
+  | { readonly kind: "rollback"; readonly revision: number }
+  | { readonly kind: "restart" | "run" | "promote" | "pause" | "resume" };
+
+export type ServiceAction = ServiceChange & { readonly service: string };
+
+export interface NodeAction {
+  readonly kind: "drain" | "activate";
+  readonly node: string;
+}
+
+export interface DeployAction {
+  readonly kind: "deploy";
+  readonly stack: string;
+  readonly file: string;
+  /** One NAME=VALUE per line. */
+  readonly variables: string;
+  readonly prune: boolean;
+}
+
+export type Action = ServiceAction | NodeAction | DeployAction;
+
+export interface PlannedTaskRow {
+  readonly change: "Keep" | "Create" | "Replace" | "Remove";
+  readonly name: string;
+  readonly node: string;
+  /** Why the task could not be scheduled. */
+  readonly error: string;
+}
+
+export interface Plan {
+  /** Identifies what was planned. A run needs it. */
+  readonly token: string;
+  /** What happens beyond the listed changes. */
+  readonly note: string;
+  /** Lines that start with +, -, ~ or =, after any indentation. */
+  readonly changes: readonly string[];
+  readonly tasks: readonly PlannedTaskRow[];
+  readonly summary: string;
+  readonly warnings: readonly string[];
+  /** The number of changes, tasks and warnings that were left out. */
+  readonly omitted: number;
+}
+
+export type Result =
+  | { readonly kind: "done" }
+  /** The change is stored, and its effect is still to come. */
+  | { readonly kind: "pending"; readonly reason: string }
+  /** "rejected" changed nothing, "failed" came after the change was stored, and "unknown" may be any outcome. */
+  | { readonly kind: "rejected" | "failed" | "unknown"; readonly error: Failure };
+
+export type ActionItem =
+  | { readonly type: "command"; readonly command: string }
+  /** Ends the stream. In a run, it means that the plan has changed and nothing was done. */
+  | { readonly type: "plan"; readonly plan: Plan }
+  /** `output` holds the latest lines. */
+  | { readonly type: "progress"; readonly isAccepted: boolean; readonly output: readonly string[] }
+  | { readonly type: "result"; readonly result: Result };
+
+export interface ServiceAbilities {
+  readonly isJob: boolean;
+  readonly canScale: boolean;
+  readonly hasPrevious: boolean;
+  readonly update: "none" | "running" | "paused" | "canary";
+}
+
+export interface ServiceForm {
+  readonly isJob: boolean;
+  readonly replicas: number;
+  readonly image: string;
+  readonly env: readonly Variable[];
+  /** Empty if not set. */
+  readonly limits: Readonly<Record<Limit, string>>;
+}
+
+export interface ActionViews {
+  readonly serviceAbilities: View<{ readonly service: string }, ServiceAbilities>;
+  readonly serviceForm: View<{ readonly service: string }, ServiceForm>;
+  readonly nodeAbilities: View<
+    { readonly node: string },
+    { readonly name: string; readonly canDrain: boolean; readonly canActivate: boolean }
+  >;
+}
+
+export interface ActionStreams {
+  /** `action` is an Action as JSON. It is only planned, unless the token of its current plan is given. */
+  readonly action: Stream<{ readonly action: string; readonly token: string }, ActionItem>;
+}

@@ -3,7 +3,6 @@
 
 import { basename, dirname, resolve } from "node:path";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Notes } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
@@ -12,7 +11,7 @@ import { withEnvFiles } from "./project/environment.ts";
 import { checkProject, resolveResources } from "./project/references.ts";
 import { skippedVariables } from "./project/skipped-variables.ts";
 import { type Source, Sources } from "./project/sources.ts";
-import type { Dialect, Files, ReadContext, Variables } from "./read-context.ts";
+import { type Dialect, type Files, type ReadContext, type Variables, valuesMaxOf } from "./read-context.ts";
 import { member } from "./schema/field.ts";
 import { text } from "./schema/values.ts";
 import { countServices } from "./text/count.ts";
@@ -69,19 +68,20 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   const dotEnv = resolve(directory, ".env");
   const skipped = request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };
-  const reading: ReadContext = { dialect, files, ...variables, interpolates, directory, ...notes, spend: budget() };
+  const spend = budget(valuesMaxOf(files));
+  const reading: ReadContext = { dialect, files, ...variables, interpolates, directory, ...notes, spend };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
   const env = withEnvFiles(envFiles, reading);
   const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
   return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
 }
 
-function budget(): ReadContext["spend"] {
-  let left = VALUES_MAX;
+function budget(max: number): ReadContext["spend"] {
+  let left = max;
   return (at, values) => {
     left -= values;
     if (left >= 0) return;
-    const message = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
+    const message = `the files have more than ${max} values after expanding aliases, ranges, variables and includes`;
     throw new SwarmError("ResourceExhausted", withLocation(at, message));
   };
 }

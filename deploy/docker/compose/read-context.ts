@@ -2,6 +2,7 @@
 // disk and the process environment only through it.
 
 import { join, resolve } from "node:path";
+import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
 import type { Notes } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
 
@@ -14,6 +15,13 @@ export interface Files {
   bytes(path: string): Uint8Array;
   /** False if the path is missing, or is something like a pipe that could block a read. */
   isRegular?(path: string): boolean;
+  /** Stdin was pasted into a page. It has no directory or shell, so whatever would depend on one is an error. */
+  readonly isPasted?: boolean;
+}
+
+/** A pasted file is parsed by a server that others share, so it gets less time. */
+export function valuesMaxOf({ isPasted = false }: Files): number {
+  return isPasted ? VALUES_MAX / 10 : VALUES_MAX;
 }
 
 /**
@@ -50,6 +58,11 @@ export function variableAt(at: SourceLocation | undefined, name: string, reading
   const hint = value === undefined ? reading.hintForUnset(name) : undefined;
   if (hint !== undefined) reading.hints.add(at, hint);
   return value;
+}
+
+/** The error message for a variable that a pasted file needs. */
+export function notGiven(name: string): string {
+  return `variable ${name} is not set: add it to the variables, or write its value in the file`;
 }
 
 /** Absolute paths are unchanged, and "~" is the user's home directory. */

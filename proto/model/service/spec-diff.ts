@@ -160,7 +160,7 @@ function compareEnv(
   return [`~ ${field.path}: ${lists.left.join(", ")} -> ${lists.right.join(", ")}`];
 }
 
-function splitVariable(text: string): readonly [string, string] {
+export function splitVariable(text: string): readonly [string, string] {
   const at = text.indexOf("=");
   return at < 0 ? [text, ""] : [text.slice(0, at), text.slice(at + 1)];
 }

@@ -2,8 +2,8 @@
 // files). text/env-file.ts parses the files.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import { mapNamed, own, locationOf, withErrorContext } from "../location.ts";
-import { CHARACTERS_PER_VALUE, type ReadContext, type Variables, variableAt } from "../read-context.ts";
+import { errorAt, mapNamed, own, locationOf, withErrorContext } from "../location.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext, type Variables, notGiven, variableAt } from "../read-context.ts";
 import { dotEnvEntries, noteComposeSyntax, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
 
@@ -27,6 +27,8 @@ function resolveEnvironment(service: Service, reading: ReadContext): Service {
     : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
   const written = { ...entriesOf(envFiles, { ...reading, env }), ...service.environment };
   const environment = mapNamed(written, (value, name) => {
+    if (value === null && reading.files.isPasted === true && own(reading.env, name) === undefined)
+      throw errorAt(locationOf(written, name), `environment: ${notGiven(name)}`);
     if (value === null) return variableAt(locationOf(written, name), name, reading) ?? value;
     return isStack && value === "" ? (own(reading.env, name) ?? value) : value;
   });

@@ -3,9 +3,8 @@
 
 import { relative, sep } from "node:path";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { VALUES_MAX } from "../../../../proto/base/value-limit.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
-import type { Files, ReadContext } from "../read-context.ts";
+import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
 import { countValues } from "../text/count.ts";
 import { type YamlDocument, documentsOf } from "../text/tree.ts";
@@ -21,11 +20,12 @@ export class Sources {
   readonly #documents = new Map<string, readonly YamlDocument[]>();
   readonly #files: Files;
   readonly #cwd: string;
-  #valuesLeft = VALUES_MAX;
+  #valuesLeft: number;
 
   constructor(files: Files, cwd: string) {
     this.#files = files;
     this.#cwd = cwd;
+    this.#valuesLeft = valuesMaxOf(files);
   }
 
   /** The path as shown in messages. */
@@ -55,10 +55,11 @@ export class Sources {
     const read = (): string => this.#files.text(path);
     const text = from === undefined ? read() : withErrorContext(from, "compose file", read);
     const file = this.nameOf(path);
+    const valuesMax = valuesMaxOf(this.#files);
     this.#valuesLeft -= countValues(text, this.#valuesLeft);
     if (this.#valuesLeft < 0)
-      throw new SwarmError("ResourceExhausted", `${file}: the files have more than ${VALUES_MAX} values`);
-    const documents = documentsOf({ file, text }).filter(({ isEmpty }) => !isEmpty);
+      throw new SwarmError("ResourceExhausted", `${file}: the files have more than ${valuesMax} values`);
+    const documents = documentsOf({ file, text }, valuesMax).filter(({ isEmpty }) => !isEmpty);
     this.#documents.set(path, documents);
     return documents;
   }

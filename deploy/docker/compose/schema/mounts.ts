@@ -35,6 +35,8 @@ export function mount(field: Field): ServiceMount {
   const { type, source = "" } = read;
   if (type !== "bind" || WINDOWS_PATH.test(source)) return read;
   if (source === "") throw fieldError(field, 'invalid mount config for type "bind": field Source must not be empty');
+  if (field.reading.files.isPasted === true && !source.startsWith("/"))
+    throw fieldError(field, `a pasted file has no directory for "${source}": use an absolute path or a named volume`);
   return { ...read, source: absolutePath(source, field.reading) };
 }
 

@@ -2,8 +2,8 @@
 // never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `requireCompose`.
 
 import { durationNs, parseBytes } from "../../../../proto/base/units.ts";
-import { type Named, ORIGIN, mapNamed, withErrorContext } from "../location.ts";
-import { CHARACTERS_PER_VALUE, variableAt } from "../read-context.ts";
+import { type Named, ORIGIN, mapNamed, errorAt, withErrorContext } from "../location.ts";
+import { CHARACTERS_PER_VALUE, notGiven, variableAt } from "../read-context.ts";
 import { printNs } from "../text/duration.ts";
 import { interpolate } from "../text/interpolate.ts";
 import {
@@ -28,12 +28,15 @@ export function text(field: Field): string {
 }
 
 function interpolated(field: Field, written: string): string {
-  const { dialect, hints } = field.reading;
+  const { dialect, files, hints } = field.reading;
   return withErrorContext(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
       lookUp: (name) => variableAt(field.node.at, name, field.reading),
-      missing: (name) => hints.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`),
+      missing: (name) => {
+        if (files.isPasted === true) throw errorAt(undefined, notGiven(name));
+        hints.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`);
+      },
     }),
   );
 }

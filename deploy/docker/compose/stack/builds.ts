@@ -29,6 +29,13 @@ export function asBuilt(key: string, service: Service, { stack }: StackScope): S
   };
 }
 
+/** Throws InvalidArgument for a pasted file that builds, because it has no build context. */
+export function checkNoBuilds({ model }: StackScope): void {
+  const service = Object.values(model.services ?? {}).find(({ build }) => build !== undefined);
+  const fix = 'replace it with an image, or use "tsswarm stack deploy --build"';
+  if (service !== undefined) throw errorAt(locationOf(service, "build"), `build needs local files: ${fix}`);
+}
+
 /** Throws SwarmError, naming the file and the line. */
 export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
   const { services = {} } = scope.model;

@@ -12,7 +12,7 @@ import { Notes } from "../notes.ts";
 import { sortedBy } from "../location.ts";
 import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
-import { type ServiceBuild, asBuilt, buildsOf } from "./builds.ts";
+import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
 import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
 import { messageOf } from "./field-values.ts";
@@ -45,6 +45,7 @@ export function stackOf(
   const { model } = project;
   const scope = { ...project, stack: name, notes: new Notes(), allowed: allow };
   checkStackSize({ objects: Object.keys(model.services ?? {}).length });
+  if (project.reading.files.isPasted === true) checkNoBuilds(scope);
   checkReferences(model);
   const awaited = awaitedServices(model);
   const waits = dependencies(scope);

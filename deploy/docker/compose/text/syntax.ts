@@ -9,17 +9,18 @@ export interface Parsed {
   lineOf(offset: number): number;
 }
 
-/** The total number of characters that may be parsed again. Beyond it, the error is reported. */
-const REREAD_MAX = 8_000_000;
+/** The characters that may be parsed again in total, per value that a file may have. Beyond it, the error is reported. */
+const REREAD_PER_VALUE = 16;
 /** Matches quoted strings, comments, brackets, and a dash that is an item by itself. */
 const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]|-(?=[,\]])(?<=[[,]\s*-)/gs;
 
 /** All scalars are strings, and aliases are not resolved. Errors are left in the documents. */
-export function parseLeniently(written: string): Parsed {
+export function parseLeniently(written: string, valuesMax: number): Parsed {
+  const rereadMax = valuesMax * REREAD_PER_VALUE;
   let text = written;
   let parsed = parse(text);
-  for (let reread = 0; reread < REREAD_MAX; reread += text.length) {
-    const next = repaired(text, parsed);
+  for (let reread = 0; reread < rereadMax; reread += text.length) {
+    const next = repaired(text, parsed, rereadMax);
     if (next === undefined) break;
     const again = parse(next.text);
     if ((firstError(again)?.offset ?? Infinity) < next.end) break;
@@ -48,7 +49,11 @@ function firstError({ documents }: Parsed): { readonly document: Document; reado
  * Indents the quoted string or brackets around the first error, and returns the new text and where they end. Line
  * numbers are preserved.
  */
-function repaired(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
+function repaired(
+  text: string,
+  parsed: Parsed,
+  lengthMax: number,
+): { readonly text: string; readonly end: number } | undefined {
   const fault = firstError(parsed);
   if (fault === undefined) return undefined;
   // A | or > on the line below its key.
@@ -59,7 +64,7 @@ function repaired(text: string, parsed: Parsed): { readonly text: string; readon
   if (start === undefined || start + length <= fault.offset) return undefined;
   const column = Math.min(start - text.lastIndexOf("\n", start), 100);
   const indented = text.slice(start, start + length).replaceAll("\n", `\n${" ".repeat(column)}`);
-  if (indented.length > REREAD_MAX) return undefined;
+  if (indented.length > lengthMax) return undefined;
   const flow = indented.replace(FLOW_TOKEN, standard);
   return { text: text.slice(0, start) + flow + text.slice(start + length), end: start + flow.length + 1 };
 }

@@ -51,8 +51,11 @@ export interface YamlDocument {
 }
 
 /** An error in one document does not affect the others. */
-export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
-  const parsed = parseLeniently(text);
+export function documentsOf(
+  { file, text }: { readonly file: string; readonly text: string },
+  valuesMax: number,
+): readonly YamlDocument[] {
+  const parsed = parseLeniently(text, valuesMax);
   const locationAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
   const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
   for (const { pattern, cause, isCertain } of COMMON_MISTAKES) {
