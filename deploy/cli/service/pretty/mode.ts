@@ -1,6 +1,7 @@
 // The lines of `service inspect --pretty` for a service's mode and a job's status.
 
 import { humanDuration } from "../../../../proto/base/units.ts";
+import type { CronSchedule } from "../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import {
   type ServiceMode,
@@ -30,7 +31,7 @@ export function modeSections({ spec, jobStatus }: NormalizedService, nowMs: numb
     [" Replicas", number(replicasOf(spec))],
     [" Max Concurrent", number(maxConcurrentOf(spec))],
     [" Total Completions", number(completionsOf(spec))],
-    [" Schedule", schedule === undefined ? "" : `${schedule.expression} (${schedule.timeZone || "UTC"})`],
+    [" Schedule", schedule === undefined ? "" : scheduleText(schedule)],
     [" Concurrency Policy", schedule === undefined ? "" : policyName(schedule.concurrency)],
   ];
   if (jobStatus === undefined) return mode;
@@ -46,4 +47,8 @@ export function modeSections({ spec, jobStatus }: NormalizedService, nowMs: numb
     ],
   ];
   return [...mode, status];
+}
+
+export function scheduleText({ expression, timeZone }: CronSchedule): string {
+  return `${expression} (${timeZone || "UTC"})`;
 }

@@ -4,6 +4,8 @@ import type { VNode } from "preact";
 import { useQuery } from "../router.tsx";
 import { Icon } from "./icon.tsx";
 
+export { matches } from "../../api/search.ts";
+
 export function Search({ label, name = "q" }: { readonly label: string; readonly name?: string }): VNode {
   const [value, set] = useQuery(name);
   return (
@@ -39,13 +41,4 @@ export function Filter({ label, name, options }: FilterProps): VNode {
       ))}
     </select>
   );
-}
-
-/** Whether each word of the query occurs in one of the texts, ignoring case. */
-export function matches(query: string, texts: readonly string[]): boolean {
-  const all = texts.join("\n").toLowerCase();
-  return query
-    .toLowerCase()
-    .split(/\s+/)
-    .every((word) => all.includes(word));
 }

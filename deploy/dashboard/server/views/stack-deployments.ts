@@ -1,0 +1,80 @@
+// Describes a stack's latest deployment and its steps.
+
+import { childSignal } from "../../../../proto/base/abort.ts";
+import type { Deployment, DeploymentStep } from "../../../../proto/gen/stacks.ts";
+import { Action, DeploymentState, StepState, stepTitle, withMeta } from "../../../../proto/model/service/stack.ts";
+import type { Status } from "../../api/common.ts";
+import type { DeploymentSummary, StepRow } from "../../api/stacks.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { ViewContext } from "../handlers.ts";
+
+const STATES: Readonly<Record<DeploymentState, Status>> = {
+  [DeploymentState.STORING]: { tone: "busy", label: "Deploying" },
+  [DeploymentState.DEPLOYING]: { tone: "busy", label: "Deploying" },
+  [DeploymentState.REMOVING]: { tone: "busy", label: "Cleaning up" },
+  [DeploymentState.ROLLING_BACK]: { tone: "warning", label: "Rolling back" },
+  [DeploymentState.COMPLETE]: { tone: "ok", label: "Deployed" },
+  [DeploymentState.ROLLED_BACK]: { tone: "error", label: "Rolled back" },
+  [DeploymentState.FAILED]: { tone: "error", label: "Failed" },
+};
+
+const REMOVAL_STATES: Partial<Record<DeploymentState, Status>> = {
+  [DeploymentState.DEPLOYING]: { tone: "busy", label: "Removing" },
+  [DeploymentState.REMOVING]: { tone: "busy", label: "Removing" },
+  [DeploymentState.COMPLETE]: { tone: "neutral", label: "Removed" },
+  [DeploymentState.FAILED]: { tone: "error", label: "Removal failed" },
+};
+
+const STEP_STATES: Readonly<Record<StepState, Status>> = {
+  [StepState.WAITING]: { tone: "neutral", label: "Waiting" },
+  [StepState.STARTED]: { tone: "busy", label: "In progress" },
+  [StepState.DONE]: { tone: "ok", label: "Done" },
+  [StepState.UNDOING]: { tone: "warning", label: "Rolling back" },
+  [StepState.UNDONE]: { tone: "warning", label: "Rolled back" },
+  [StepState.SKIPPED]: { tone: "neutral", label: "Skipped" },
+  [StepState.FAILED]: { tone: "error", label: "Failed" },
+  [StepState.DEFERRED]: { tone: "warning", label: "Deferred" },
+};
+
+const ACTIONS: Readonly<Record<Action, string>> = {
+  [Action.KEEP]: "Keep",
+  [Action.CREATE]: "Create",
+  [Action.UPDATE]: "Update",
+  [Action.REMOVE]: "Remove",
+  [Action.REMOVE_FIRST]: "Remove",
+};
+
+/** By stack. A deployment that is still being stored has changed nothing, and cannot be watched. */
+export function latestDeployments({ deployments }: Snapshot): ReadonlyMap<string, Deployment> {
+  const stored = [...deployments.values()].filter(({ state }) => state !== DeploymentState.STORING);
+  return new Map(stored.sort((a, b) => a.number - b.number).map((each) => [each.stack, each]));
+}
+
+export function deploymentSummary(deployment: Deployment): DeploymentSummary {
+  const { author, failedTaskId, isRemoval, meta, number, reason, state } = withMeta(deployment);
+  const status = (isRemoval ? REMOVAL_STATES[state] : undefined) ?? STATES[state];
+  return { number, status, author, startedAtMs: meta.createdAtMs, reason, failedTaskId };
+}
+
+/** A watch starts with all steps, followed by the deployment. */
+export async function deploymentSteps({ control, signal }: ViewContext, stack: string): Promise<readonly StepRow[]> {
+  const watch = childSignal(signal);
+  const steps: DeploymentStep[] = [];
+  try {
+    for await (const progress of control.watchDeployment({ stack, requestId: "" }, { signal: watch.signal })) {
+      steps.push(...progress.steps);
+      if (progress.deployment !== undefined) break;
+    }
+  } finally {
+    watch.abort();
+    watch.release();
+  }
+  const names = new Map(steps.map(({ name, position }) => [position, name]));
+  return steps.map((step) => ({
+    id: step.id,
+    title: `${ACTIONS[step.action]} ${stepTitle(step)}`,
+    status: STEP_STATES[step.state],
+    after: step.after.flatMap((position) => names.get(position) ?? []),
+    message: step.message,
+  }));
+}

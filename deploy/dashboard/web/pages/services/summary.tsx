@@ -1,0 +1,47 @@
+// The line of key properties above a service's tabs, and the notice of a crash loop.
+
+import type { ComponentChildren, VNode } from "preact";
+import type { ServiceSummary } from "../../../api/services.ts";
+import { Link, pathOf } from "../../router.tsx";
+import { Notice } from "../../ui/status.tsx";
+import { Time } from "../../ui/time.tsx";
+
+export function Summary({ service }: { readonly service: ServiceSummary }): VNode {
+  const { crash, image, job, mode, ports, replicas, revision, stack, updatedAtMs } = service;
+  const items: readonly (readonly [string, ComponentChildren])[] = [
+    ["Replicas", replicas],
+    ["Mode", mode.replace("-", " ")],
+    ["Image", <span class="mono">{image}</span>],
+    ["Ports", ports.length > 0 && <span class="mono">{ports.join(", ")}</span>],
+    ["Stack", stack !== "" && <Link to={pathOf("stacks", stack)}>{stack}</Link>],
+    ["Schedule", job !== undefined && job.schedule !== "" && <span class="mono">{job.schedule}</span>],
+    ["Next run", job !== undefined && job.nextRunAtMs > 0 && <Time atMs={job.nextRunAtMs} isFuture />],
+    ["Skipped runs", job !== undefined && job.skipped > 0 && job.skipped],
+    ["Revision", revision],
+    ["Updated", <Time atMs={updatedAtMs} />],
+  ];
+  return (
+    <>
+      <dl class="service-summary">
+        {items
+          .filter(([, value]) => value !== false)
+          .map(([name, value]) => (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ))}
+      </dl>
+      {crash !== undefined && (
+        <Notice tone="error" title="Its tasks keep failing">
+          {crash.reason}
+          {crash.taskId !== "" && (
+            <p>
+              <Link to={pathOf("tasks", crash.taskId)}>See why the last task failed</Link>
+            </p>
+          )}
+        </Notice>
+      )}
+    </>
+  );
+}
