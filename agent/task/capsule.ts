@@ -3,11 +3,12 @@
 import { type ExitRecord, readLogs } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { ContainerStatus } from "../../proto/gen/objects.ts";
-import type { Capsule, LogLine } from "../../proto/gen/streams.ts";
+import { Capsule, type LogLine } from "../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { exitError } from "../exec/exit-error.ts";
+import type { HealthRecord } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
 
 const LOG_BYTES_MAX = 65_536;
@@ -29,12 +30,7 @@ export async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Pro
   const { checks, exit, reason, status, task } = source;
   const error = exitError(status, task.spec.limits);
   return {
-    taskId: task.id,
-    taskName: taskName(task),
-    serviceId: task.serviceId,
-    serviceName: task.serviceName,
-    stack: task.serviceLabels[STACK_LABEL],
-    image: task.spec.container.image,
+    ...identityOf(task),
     startedAtMs: exit.startedAtMs,
     endedAtMs: exit.exitedAtMs,
     exitCode: exit.code,
@@ -43,6 +39,30 @@ export async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Pro
     error: [reason, error].filter((text) => text !== "").join("; "),
     checks: checks.map((check) => ({ ...check })),
     log: await endOfLog(source, signal),
+  };
+}
+
+/** What is known of a task that still runs. */
+export function runningCapsule(
+  task: NormalizedTask,
+  { checks, health }: { readonly health: HealthRecord | undefined; readonly checks: readonly HealthResult[] },
+): Capsule {
+  const capsule = Capsule.fromPartial({ ...identityOf(task), checks });
+  if (health === undefined) return capsule;
+  const { args, ...timing } = health.check;
+  return { ...capsule, healthCheck: { ...timing, test: ["CMD", ...args] } };
+}
+
+function identityOf(
+  task: NormalizedTask,
+): Pick<Capsule, "taskId" | "taskName" | "serviceId" | "serviceName" | "stack" | "image"> {
+  return {
+    taskId: task.id,
+    taskName: taskName(task),
+    serviceId: task.serviceId,
+    serviceName: task.serviceName,
+    stack: task.serviceLabels[STACK_LABEL],
+    image: task.spec.container.image,
   };
 }
 

@@ -10,7 +10,7 @@ import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
-import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import type { Capsule, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { offerCapsule } from "../../proto/model/monitoring/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
@@ -32,7 +32,7 @@ import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
 import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
-import { capsuleOf } from "./capsule.ts";
+import { capsuleOf, runningCapsule } from "./capsule.ts";
 import { taskContainerSource } from "./engine-view.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
@@ -120,6 +120,12 @@ export class ContainerController implements Controller {
   /** The latest health check results. Empty after a daemon restart, until the next check. */
   get healthResults(): readonly HealthResult[] {
     return this.#monitor?.results ?? [];
+  }
+
+  /** Undefined unless the container is running. */
+  get runningCapsule(): Capsule | undefined {
+    if (this.#unit.existing.kind !== "running") return undefined;
+    return runningCapsule(this.#task, { health: this.#health, checks: this.healthResults });
   }
 
   /** The container's disk usage, or undefined if it does not exist. */

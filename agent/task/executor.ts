@@ -12,6 +12,7 @@ import type { ContainerUsage } from "../../proto/gen/local.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
+import { matchesCapsuleQuery } from "../../proto/model/monitoring/capsules.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
@@ -61,8 +62,10 @@ export class ContainerExecutor implements Executor {
     this.#files.source.connect(read);
   }
 
-  capsules(wanted: CapsulesOpen): AsyncIterable<Capsule> {
-    return this.#options.capsules.read(wanted);
+  async *capsules(wanted: CapsulesOpen): AsyncGenerator<Capsule> {
+    if (wanted.running !== true) return yield* this.#options.capsules.read(wanted);
+    const running = [...this.#controllers].flatMap(({ runningCapsule }) => runningCapsule ?? []);
+    yield* running.filter((capsule) => matchesCapsuleQuery(capsule, wanted));
   }
 
   async controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller> {

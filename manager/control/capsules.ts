@@ -32,7 +32,7 @@ export async function* capsules(
   { signal }: CallContext,
 ): AsyncGenerator<CapsulesMessage, void, undefined> {
   const view = deps.store.view();
-  const { redis = NO_REDIS } = deps;
+  const redis = request.running === true ? NO_REDIS : (deps.redis ?? NO_REDIS);
   const shown = new Set<string>();
   const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
   // Nodes also match the ref as an ID prefix, which the name of a service beats.
@@ -69,8 +69,8 @@ async function capsulesOf(
   const outcome = deps.redis?.isSet === true ? "are shown only if they reached Redis" : "are missing";
   if (node.status.state === NodeStatus_State.DOWN)
     return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
-  const { service, task, withLog } = request;
-  const kind = { $case: "capsules", value: { service, task, withLog } } as const;
+  const { running, service, task, withLog } = request;
+  const kind = { $case: "capsules", value: { running, service, task, withLog } } as const;
   const found: NodeCapsule[] = [];
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "capsule") found.push({ nodeId: node.id, nodeName: name, capsule: frame.value });

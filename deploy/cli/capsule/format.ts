@@ -6,7 +6,7 @@ import { Capsule, type LogLine } from "../../../proto/gen/streams.ts";
 import { type Json, isoTime } from "../../docker/json/value.ts";
 
 /** For example "exit 3" or "killed by SIGKILL (out of memory)". */
-export function endText({ exitCode, oomKilled, signal }: Capsule): string {
+export function endText({ exitCode, oomKilled, signal }: Pick<Capsule, "exitCode" | "oomKilled" | "signal">): string {
   const end = signal === 0 ? `exit ${exitCode}` : `killed by ${signalName(signal) ?? `signal ${signal}`}`;
   return oomKilled ? `${end} (out of memory)` : end;
 }

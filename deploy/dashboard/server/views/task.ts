@@ -4,7 +4,21 @@ import type { TaskStreams, TaskViews } from "../../api/task.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
 import { logTasks } from "./logs/sources.ts";
 import { streamLogs } from "./logs/stream.ts";
+import { taskDetails, taskUsage } from "./task/details.ts";
+import { streamCapsule, streamHealth } from "./task/reports.ts";
+import { streamTerminal } from "./task/terminal.ts";
 
-export const TASK_VIEWS: ViewHandlers<TaskViews> = { logTasks: { load: logTasks } };
+const USAGE_MS = 5_000;
 
-export const TASK_STREAMS: StreamHandlers<TaskStreams> = { logs: streamLogs };
+export const TASK_VIEWS: ViewHandlers<TaskViews> = {
+  logTasks: { load: logTasks },
+  task: { load: ({ snapshot }, { id }) => taskDetails(snapshot, id) },
+  taskUsage: { load: (context, { id }) => taskUsage(context, id), throttleMs: USAGE_MS, everyMs: USAGE_MS },
+};
+
+export const TASK_STREAMS: StreamHandlers<TaskStreams> = {
+  logs: streamLogs,
+  taskHealth: streamHealth,
+  taskCapsule: streamCapsule,
+  terminal: streamTerminal,
+};
