@@ -35,7 +35,9 @@ export function addDashboard(command: Command, context: Context): void {
             `conflicting options: --${link ? "link" : "ca"} cannot be combined with --node or another option`,
           );
         const { printCa, printLink } = await import("./team.ts");
-        return link ? printLink(context, target) : printCa(context, target);
+        if (link) await printLink(context, target);
+        else printCa(context, target);
+        return;
       }
       const source = await sourceOf(context, lab);
       const { serveOnLoopback } = await import("./loopback.ts");

@@ -15,15 +15,14 @@ export async function serveOnLoopback(context: Context, source: Source, ports: r
   const dashboard = await listen(ports);
   const serving = new AbortController();
   const access: Access = { ...source, env: context.env, signal: serving.signal };
-  const lines = createInterface(context.stdin);
+  // The dashboard also works without input, for example under nohup.
+  const lines = createInterface(context.stdin).on("error", () => undefined);
   try {
     const link = dashboard.link(access);
     await printHints(context, new URL(link).port);
     warn(context, "Open this link to sign in. It works once: press Enter for another, or Ctrl-C to stop.");
     print(context, link);
     lines.on("line", () => print(context, dashboard.link(access)));
-    // The dashboard also works without input, for example under nohup.
-    lines.on("error", () => undefined);
     await aborted(context.signal);
   } finally {
     lines.close();

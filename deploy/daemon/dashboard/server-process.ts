@@ -30,7 +30,7 @@ export class ServerProcess {
   readonly #options: ServerProcessOptions;
   readonly #child: ChildProcess;
   readonly #ended = new AbortController();
-  readonly #listening = Promise.withResolvers<void>();
+  readonly #listening = Promise.withResolvers<undefined>();
   readonly #replies = new Map<number, (text: string) => void>();
   #lastId = 0;
 
@@ -94,7 +94,7 @@ export class ServerProcess {
   #receive(received: unknown): void {
     const { id, message, text, ticket, type } = Object(received) as Readonly<Record<string, unknown>>;
     if (this.signal.aborted) return;
-    if (type === "listening") this.#listening.resolve();
+    if (type === "listening") this.#listening.resolve(undefined);
     else if (type === "failed" && typeof message === "string") this.kill(clip(message));
     else if (type === "reply" && typeof id === "number" && typeof text === "string")
       this.#replies.get(id)?.(clip(text));

@@ -2,9 +2,12 @@
 // m2 uses the user CA, and m3 a supplied certificate.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { connect } from "node:tls";
 import type { Page } from "playwright-core";
@@ -13,7 +16,7 @@ import { labUp } from "../../../deploy/lab/up-down.ts";
 import { writeServerCertificate } from "../../support/server-certificate.ts";
 import { type TestUser, createTestUser } from "../../support/users.ts";
 import { DEMO } from "../support/network-probes.ts";
-import type { Ran } from "../support/program.ts";
+import { type Ran, runProgram } from "../support/program.ts";
 import { openTestLab } from "../support/test-lab.ts";
 import { bound, eventually } from "../support/timeouts.ts";
 import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
@@ -134,6 +137,12 @@ test("calls are made as the user: a viewer's data is masked, and an admin's is n
   assert.ok((await receivedSettings(await signIn(ada, "m2"))).includes(SECRET));
 });
 
+test("the audit log names the user of a denied call", async () => {
+  await (await signIn(vera, "m2")).goto("/services/web/logs");
+  const words = ["audit", "--filter", "user=vera", "--format", "{{.Node}} {{.Action}} {{.Target}} {{.Address}}"];
+  await eventually(async () => /^m2 denied Logs dashboard$/m.exec(await lab.run(...words)) ?? undefined);
+});
+
 test("a link works once", async () => {
   const link = await linkFor(vera, "m2");
   await openPage(browser, link, UNVERIFIED);
@@ -168,6 +177,36 @@ test("`tsswarm dashboard` serves a user's context on loopback", async () => {
   await page.getByText("vera", { exact: true }).first().waitFor();
   assert.ok(!(await receivedSettings(page)).includes(SECRET));
   stop();
+});
+
+test("`tsswarm dashboard` avoids a used port, prints a link for Enter, and ends on Ctrl-C", async (t) => {
+  const words = ["dashboard", "--lab", lab.lab.name];
+  const first = await startDashboard(words);
+  const { port } = new URL(first.link);
+  const taken = await runProgram([`${BIN_DIR}/tsswarm`, ...words, "--port", port]);
+  assert.match(taken.stderr, /cannot listen on port \d+: .*choose another --port/);
+
+  const env = { ...process.env, USER: "me", SUDO_USER: undefined, SSH_CONNECTION: "192.0.2.9 50000 192.0.2.1 22" };
+  const child = spawn(`${BIN_DIR}/tsswarm`, words, { env });
+  t.after(() => child.kill());
+  const hints = text(child.stderr);
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const link = String((await lines.next()).value);
+  assert.notEqual(new URL(link).port, port);
+  child.stdin.write("\n");
+  const another = String((await lines.next()).value);
+  assert.notEqual(another, link);
+  await openPage(browser, another);
+  child.kill("SIGINT");
+  assert.deepEqual(await once(child, "exit"), [0, null]);
+  assert.match(await hints, /ssh -N -L (\d+):127.0.0.1:\1 me@192.0.2.1$/m);
+  first.stop();
+});
+
+test("under `lab exec`, it says to use --lab", async () => {
+  const script = `"$0" dashboard 2>&1 | { read -r line; echo "$line"; kill -INT 0; }`;
+  const { stdout } = await lab.on("m1", ["setsid", "--wait", "sh", "-c", script, `${BIN_DIR}/tsswarm`]);
+  assert.ok(stdout.includes(`Run "tsswarm dashboard --lab ${lab.lab.name}" on the host`), stdout);
 });
 
 test("it is served only while the node is a manager", async () => {

@@ -59,6 +59,6 @@ test("a dashboard port that is in use is reported", async () => {
   const { signal } = new AbortController();
   const impatient = { ...systemClock, sleep: () => Promise.resolve() };
   await assert.rejects(checkPort(addr, impatient, signal), /in use.*choose another --dashboard-addr/);
-  const releasing = { ...systemClock, sleep: async () => void (await once(server.close(), "close")) };
+  const releasing = { ...systemClock, sleep: () => once(server.close(), "close").then(() => undefined) };
   await checkPort(addr, releasing, signal);
 });
