@@ -63,6 +63,8 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
 function included(entry: Include, how: CombineContext): Model {
   const { reading, above, sources } = how;
   const from = locationOf(entry);
+  if (reading.files.isPasted === true)
+    throw errorAt(from, "include needs local files: paste the services into this file, or deploy with the CLI");
   if (entry.path?.some((path) => /^(\w+:\/\/|git@)/.test(path)) === true)
     throw errorAt(from, "include supports only local files: download the file and use its path");
   const paths = (entry.path ?? []).map((path) => absolutePath(path, reading));

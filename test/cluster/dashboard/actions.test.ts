@@ -1,0 +1,235 @@
+// Every action of the dashboard in a browser, with its effect checked through the API.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
+import { test } from "node:test";
+import type { Locator, Page } from "playwright-core";
+import { labNodePaths } from "../../../deploy/lab/lab.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { DEMO } from "../support/network-probes.ts";
+import { openTestLab } from "../support/test-lab.ts";
+import { bound } from "../support/timeouts.ts";
+import { relayClusterPort } from "../support/user-client.ts";
+import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+
+const lab = await openTestLab({ name: "action", workers: 1 });
+const QUICK = ["--update-monitor", "100ms", "--rollback-monitor", "100ms", "--stop-grace-period", "1s"];
+await lab.create("web", ...QUICK, "-e", "KEY=secret", "-e", "OLD=1", DEMO);
+await lab.create("nightly", "--mode", "replicated-job", "--schedule", "@yearly", "--entrypoint", "true", DEMO);
+const TSSWARM_HOST = `unix://${labNodePaths(lab.lab.name, "m1").socket}`;
+const dashboard = await startDashboard(["dashboard", "--port", "0"], { TSSWARM_HOST });
+const browser = await launchBrowser();
+const page = await openPage(browser, dashboard.link, { permissions: ["clipboard-read", "clipboard-write"] });
+const dialog = page.getByRole("dialog");
+const relay = await relayClusterPort(lab, "m1");
+
+function button(scope: Page | Locator, name: string): Locator {
+  return scope.getByRole("button", { name, exact: true });
+}
+
+async function service(ref = "web"): Promise<NormalizedService> {
+  return normalizeService(await lab.control.getService({ ref }, { signal: bound() }));
+}
+
+/** Waits for the plan, checks the command, and returns the plan's text. */
+async function planned(command: string, scope: Page | Locator = dialog): Promise<string> {
+  const plan = await scope.getByRole("region", { name: "Plan", exact: true }).innerText();
+  assert.equal(await scope.getByRole("region", { name: "Equivalent command" }).locator("pre").textContent(), command);
+  return plan;
+}
+
+async function confirm(name: string, outcome = "Finished"): Promise<void> {
+  await button(dialog, name).click();
+  await dialog.getByText(outcome, { exact: true }).waitFor();
+  await button(dialog, "Close").click();
+  await dialog.waitFor({ state: "detached" });
+}
+
+async function edit(name: string, fields: Readonly<Record<string, string>>, on = page): Promise<void> {
+  await button(on, name).click();
+  for (const [label, value] of Object.entries(fields))
+    await on.getByRole("dialog").getByLabel(label, { exact: true }).fill(value);
+  await button(on, "Review").click();
+}
+
+test("scaling shows the plan and the command, and a stale plan is shown again instead of being run", async () => {
+  await page.goto("/services/web");
+  await edit("Scale", { Replicas: "2" });
+  assert.match(await planned("tsswarm service update --replicas=2 web"), /replicas: 1 -> 2.*web\.2\s+Create/s);
+  await button(dialog, "Copy").click();
+  await button(dialog, "Copied").waitFor();
+  assert.equal(await page.evaluate("navigator.clipboard.readText()"), "tsswarm service update --replicas=2 web");
+  await lab.run("service", "scale", "-d", "web=3");
+  await button(dialog, "Scale").click();
+  await dialog.getByText("The plan has changed").waitFor();
+  await dialog.getByText("replicas: 3 -> 2").waitFor();
+  assert.equal(replicasOf((await service()).spec), 3);
+  await checkPage(page);
+  await confirm("Scale");
+  await lab.untilRunning("web", 2);
+});
+
+test("the environment keeps multi-line values and the variables that were not edited", async () => {
+  await button(page, "Environment").click();
+  await button(dialog, "Remove OLD").click();
+  await button(dialog, "Add variable").click();
+  await dialog.getByLabel("Name 2").fill("TEXT");
+  await dialog.getByLabel("Value of TEXT").fill("it's\n--two");
+  await checkPage(page);
+  await lab.run("service", "update", "-d", "--env-add", "KEY=newer", "web");
+  await button(dialog, "Review").click();
+  await planned("tsswarm service update --env-add='TEXT=it'\\''s\n--two' --env-rm=OLD web");
+  await confirm("Update");
+  assert.deepEqual((await service()).spec.task.container.env, ["KEY=newer", "TEXT=it's\n--two"]);
+});
+
+test("an invalid limit is explained and can be corrected", async () => {
+  await edit("Limits", { "Memory limit": "lots", "CPU reservation": "0.01" });
+  assert.match(await dialog.getByRole("alert").innerText(), /"lots" for "--limit-memory".*Nothing was changed/s);
+  await button(dialog, "Back").click();
+  await dialog.getByLabel("Memory limit").fill("256m");
+  await page.keyboard.press("Enter");
+  await planned("tsswarm service update --limit-memory=256m --reserve-cpu=0.01 web");
+  await confirm("Update");
+  const { limits, reservations } = (await service()).spec.task;
+  assert.deepEqual([limits.memoryBytes, reservations.nanoCpus], [256 * 1024 ** 2, 10_000_000]);
+});
+
+test("a canary is promoted, and then rolled back", async () => {
+  const images = async (): Promise<string[]> =>
+    (await lab.untilRunning("web", 2)).map(({ spec }) => spec.container.image).sort();
+  await edit("Image", { Image: "tsswarm/demo:2", "Canary tasks": "1" });
+  assert.match(await planned("tsswarm service update --image=tsswarm/demo:2 --canary=1 web"), /Only 1 task/);
+  await confirm("Update", "Accepted");
+  assert.deepEqual(await images(), [DEMO, "tsswarm/demo:2"]);
+  await button(page, "Promote").click();
+  await planned("tsswarm service promote web");
+  await confirm("Promote");
+  assert.deepEqual(await images(), ["tsswarm/demo:2", "tsswarm/demo:2"]);
+  await button(page, "Roll back").click();
+  assert.match(await planned("tsswarm service rollback web"), /image: tsswarm\/demo:2 -> tsswarm\/demo:1/);
+  await confirm("Roll back");
+  assert.deepEqual(await images(), [DEMO, DEMO]);
+});
+
+test("a restart continues without its dialog, and can be paused and resumed", async () => {
+  await lab.run("service", "update", "-d", "--update-delay", "1h", "web");
+  const before = await service();
+  await button(page, "Restart").click();
+  await planned("tsswarm service update --force web");
+  await confirm("Restart", "Accepted, in progress");
+  assert.equal((await service()).spec.task.forceUpdate, before.spec.task.forceUpdate + 1);
+  await button(page, "Pause update").click();
+  await confirm("Pause update");
+  assert.ok(isPaused((await service()).updateStatus));
+  await button(page, "Resume update").click();
+  await confirm("Resume update", "Accepted, in progress");
+  assert.ok(!isPaused((await service()).updateStatus));
+});
+
+test("a service returns to a chosen revision", async () => {
+  await page.goto("/services/web/revisions");
+  await button(page.getByRole("table"), "Roll back").last().click();
+  await planned("tsswarm service rollback --to=1 web");
+  await confirm("Roll back");
+  assert.deepEqual((await service()).spec.task.container.env, ["KEY=secret", "OLD=1"]);
+});
+
+test("a scheduled job runs now", async () => {
+  await page.goto("/services/nightly");
+  await button(page, "Run now").first().click();
+  assert.equal(await button(page, "Restart").count(), 0);
+  await planned("tsswarm service update --force nightly");
+  await confirm("Run now", "Accepted");
+  await lab.until((view) => view.tasks("nightly").find(({ status }) => status.state === TaskState.COMPLETE));
+});
+
+test("a node is drained and activated", async () => {
+  const node = (): ReturnType<typeof lab.control.getNode> => lab.control.getNode({ ref: "w1" }, { signal: bound() });
+  const { id } = await node();
+  await lab.run("service", "scale", "-d", "web=2");
+  assert.ok((await lab.untilRunning("web", 2)).some(({ nodeId }) => nodeId === id));
+  await page.goto(`/nodes/${id}`);
+  await button(page, "Drain").click();
+  assert.match(await planned("tsswarm node drain --wait w1"), /w1 → m1/);
+  await confirm("Drain");
+  assert.ok((await lab.untilRunning("web", 2)).every(({ nodeId }) => nodeId !== id));
+  await button(page, "Activate").click();
+  await planned("tsswarm node update --availability=active w1");
+  await confirm("Activate");
+  assert.equal((await node()).spec?.availability, NodeSpec_Availability.ACTIVE);
+});
+
+test("a pasted stack is rejected with a local file, and deployed without it", async () => {
+  await writeFile(`${lab.scratch}/vars`, "A=1\n");
+  const file = "services:\n  api:\n    image: tsswarm/demo:$TAG\n    deploy: { update_config: { monitor: 100ms } }\n";
+  await page.goto("/deploy?stack=shop");
+  await page.getByLabel("Stack file").fill(`${file}    env_file: ${lab.scratch}/vars\n`);
+  await page.getByLabel("Variables").fill("TAG=2");
+  await checkPage(page);
+  await button(page, "Review").click();
+  await page.getByText('stdin:5: env file: a pasted stack cannot read the local file "vars"').waitFor();
+  await button(page, "Back").click();
+  await page.getByLabel("Stack file").fill(file + `# ${'"'.repeat(97)}\n`.repeat(5_200));
+  await button(page, "Review").click();
+  const plan = await planned("TAG=2 tsswarm stack deploy --compose-file=- shop < stack.yml", page);
+  assert.match(plan, /\+ service shop_api/);
+  await button(page, "Deploy").click();
+  await page.getByText("Finished", { exact: true }).waitFor();
+  await page.getByText("Stack shop is deployed").waitFor();
+  assert.equal((await service("shop_api")).spec.task.container.image, "tsswarm/demo:2");
+});
+
+test("a deploy that prunes continues after its page is left", async () => {
+  await button(page, "Edit the file").click();
+  await page.getByLabel("Stack file").fill(`services:\n  other:\n    image: ${DEMO}\n`);
+  await page.getByRole("checkbox").check();
+  await button(page, "Review").click();
+  await page.getByText("- service shop_api").waitFor();
+  await button(page, "Deploy").click();
+  await page.getByRole("link", { name: "Open the stack" }).waitFor();
+  await page.goto("/services/web");
+  await lab.run("stack", "wait", "shop");
+  assert.equal(await lab.run("stack", "services", "--format", "{{.Name}}", "shop"), "shop_other\n");
+});
+
+test("a viewer is denied an action", async (t) => {
+  const server = createServer((socket) => pipeline(socket, connect(relay), socket, () => undefined));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const endpoints = [`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const file = JSON.parse(await lab.run("user", "create", "vera", "--role", "viewer")) as object;
+  const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/config` };
+  const input = JSON.stringify({ ...file, endpoints });
+  assert.equal((await lab.tsswarm("m1", ["context", "import", "vera", "-"], { env, input })).code, 0);
+  const { link, stop } = await startDashboard(["--context", "vera", "dashboard", "--port", "0"], env);
+  t.after(stop);
+  t.after(() => void server.close());
+  const viewer = await openPage(browser, link);
+  const before = await service();
+  await viewer.goto("/services/web");
+  await button(viewer, "Environment").click();
+  assert.equal(await viewer.getByLabel("Value of KEY").inputValue(), "<hidden>");
+  await viewer.keyboard.press("Escape");
+  await edit("Scale", { Replicas: "5" }, viewer);
+  const denial = await viewer.getByRole("dialog").getByRole("alert").innerText();
+  assert.match(denial, /Permission denied.*viewer.*Nothing was changed/s);
+  await checkPage(viewer);
+  assert.deepEqual((await service()).spec, before.spec);
+  await viewer.close();
+});
+
+test("the outcome is unknown if the connection is lost during an action", async () => {
+  await lab.run("service", "update", "-d", "--update-delay", "1h", "web");
+  await button(page, "Restart").click();
+  await button(dialog, "Restart").click();
+  await dialog.getByText("Accepted, in progress").waitFor();
+  dashboard.stop();
+  await dialog.getByText("The outcome is unknown").waitFor();
+});

@@ -1,0 +1,89 @@
+// A command that runs for a page gets nothing from this host: no files, variables or credentials.
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { type TestContext, test } from "node:test";
+import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import type { Context } from "../../../../../deploy/cli/context.ts";
+import { storedCredentials } from "../../../../../deploy/cli/registry/stored-credentials.ts";
+import { readStack } from "../../../../../deploy/cli/stack/files.ts";
+import { contextFor } from "../../../../../deploy/dashboard/server/actions/cli.ts";
+import { commandOf } from "../../../../../deploy/dashboard/server/actions/command.ts";
+
+const WEB = "services:\n  web:\n    image: web\n";
+
+function pageContext(pasted: { file?: string; variables?: string }, env?: Context["env"]): Context {
+  const command = commandOf({ kind: "deploy", stack: "shop", file: "", variables: "", prune: false, ...pasted });
+  const caller = { client: {} as DaemonClient, env, signal: new AbortController().signal };
+  return contextFor(caller, command, { onOutput: () => undefined });
+}
+
+function read(file: string, variables = ""): ReturnType<typeof readStack> {
+  return readStack(pageContext({ file, variables }, { OWN: "1" }), "shop", { composeFile: ["-"], allow: ["seccomp"] });
+}
+
+function directoryWith(t: TestContext, files: Readonly<Record<string, string>>): string {
+  const dir = mkdtempSync(`${tmpdir()}/pasted-`);
+  t.after(() => rmSync(dir, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) writeFileSync(`${dir}/${name}`, text);
+  return dir;
+}
+
+test("a pasted stack cannot read files that exist", async (t) => {
+  const dir = directoryWith(t, { vars: "A=1\n", "base.yml": WEB, "profile.json": "{}" });
+  const cases = [
+    [`${WEB}    env_file: ${dir}/vars`, "stdin:4: env file"],
+    [`${WEB}    env_file: [{ path: ${dir}/vars, required: false }]`, "stdin:4: env file"],
+    [`${WEB}    label_file: ${dir}/vars`, "stdin:4: "],
+    [`${WEB}    extends: { file: ${dir}/base.yml, service: web }`, "stdin:4: compose file"],
+    [`${WEB}    security_opt: ["seccomp=${dir}/profile.json"]`, "stdin:4: seccomp"],
+    [`${WEB}    secrets: [key]\nsecrets:\n  key:\n    file: ${dir}/vars`, "stdin:7: secret key"],
+    [`${WEB}    configs: [conf]\nconfigs:\n  conf:\n    file: ${dir}/vars`, "stdin:7: config conf"],
+  ] as const;
+  for (const [file, start] of cases)
+    await assert.rejects(read(file), { message: new RegExp(`^${start}.*cannot read the local file .*with the CLI`) });
+});
+
+test("a pasted stack has no directory and no shell", async () => {
+  const cases = [
+    ["include: [base.yml]", /stdin:1: include needs local files/],
+    [`${WEB}    build: .`, /stdin:4: build needs local files/],
+    [`${WEB}    volumes: ["./data:/data"]`, /no directory for "\.\/data"/],
+    [`${WEB}    volumes: ["~/data:/data"]`, /no directory for "~\/data"/],
+    [`${WEB}    hostname: \${PATH}`, /variable PATH is not set: add it/],
+    [`${WEB}    hostname: $OWN`, /variable OWN is not set: add it/],
+    [`${WEB}    environment: [PATH]`, /environment: variable PATH is not set/],
+    [`${WEB}    secrets: [key]\nsecrets:\n  key:\n    environment: PATH`, /variable PATH is not set/],
+  ] as const;
+  for (const [file, message] of cases) await assert.rejects(read(file), { message });
+});
+
+test("a pasted stack gets its own variables, inline content and absolute mounts", async () => {
+  const service = `${WEB}    environment: [A, "B=\${PATH:-none}"]\n    volumes: ["/srv:/srv"]\n    configs: [conf]\n`;
+  const { spec } = await read(`${service}configs:\n  conf:\n    content: $A`, "A=x y");
+  const container = spec.services[0]?.spec?.task?.container;
+  assert.deepEqual(container?.env, ["A=x y", "B=none"]);
+  assert.equal(container.mounts[0]?.source, "/srv");
+  assert.equal(Buffer.from(spec.configs[0]?.data ?? []).toString(), "x y");
+});
+
+test("aliases expand to fewer values than in the CLI", async () => {
+  const names = Array.from({ length: 1_000 }, (_, index) => `V${index}=1`).join(",");
+  const services = Array.from({ length: 60 }, (_, index) => `  s${index}: { image: web, environment: *all }\n`);
+  await assert.rejects(read(`x-all: &all [${names}]\nservices:\n${services.join("")}`), {
+    code: "ResourceExhausted",
+    message: /more than 50000 values/,
+  });
+});
+
+test("registry credentials come only from the user's own environment, and never from pasted variables", async (t) => {
+  const config = JSON.stringify({ auths: { "registry.test": { auth: btoa("me:password") } } });
+  const dir = directoryWith(t, { "config.json": config });
+  const own = await storedCredentials(pageContext({}, { DOCKER_CONFIG: dir }), "registry.test");
+  assert.equal(own?.username, "me");
+  const variables = `DOCKER_CONFIG=${dir}`;
+  assert.equal(await storedCredentials(pageContext({ variables }), "registry.test"), undefined);
+  const elsewhere = { DOCKER_CONFIG: `${dir}/none` };
+  assert.equal(await storedCredentials(pageContext({ variables }, elsewhere), "registry.test"), undefined);
+});
