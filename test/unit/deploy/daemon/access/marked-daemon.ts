@@ -5,6 +5,7 @@ import { EventBus } from "../../../../../agent/index.ts";
 import type { GateDeps } from "../../../../../deploy/daemon/access/deps.ts";
 import { Gate } from "../../../../../deploy/daemon/access/gate.ts";
 import { gateRoutes } from "../../../../../deploy/daemon/access/routes.ts";
+import { createDashboardLink } from "../../../../../deploy/daemon/dashboard/link.ts";
 import type { Backend } from "../../../../../deploy/daemon/http/route.ts";
 import { ROUTES } from "../../../../../deploy/daemon/http/routes.ts";
 import type { ApiRequest } from "../../../../../deploy/daemon/http/server/request.ts";
@@ -15,6 +16,7 @@ import { createHistoryQueries } from "../../../../../manager/history/query/handl
 import { UserDirectory } from "../../../../../manager/users/directory.ts";
 import { InfoResponse, VersionResponse } from "../../../../../proto/gen/local.ts";
 import { NetworkSpec } from "../../../../../proto/gen/specs.ts";
+import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import type { MarkedCluster, Role } from "./marked-cluster.ts";
 
 export interface MarkedDaemon {
@@ -66,8 +68,10 @@ export function markedDaemon(marked: MarkedCluster): MarkedDaemon {
     events: () => new EventReader({ history, redis, index: store.version, changedAtMs: store.changedAtMs }),
   };
   const info = InfoResponse.create({ isManager: true, nodeCount: 1, redis: { address: "LEAK_redis" } });
+  const dashboard = { link: () => Promise.resolve({ url: "https://m1:7443/#sign-in=token", usesUserCa: true }) };
   const local = {
     ...createHistoryQueries({ nodeId: "n1", clock, history, log: { readBarrier: catchUp } }),
+    createDashboardLink: (_request: object, context: CallContext) => createDashboardLink(dashboard, context),
     info: () => Promise.resolve(info),
     version: () => Promise.resolve(VersionResponse.create()),
   };

@@ -58,6 +58,7 @@ const PAST = ["getCluster", "listNodes", "getNode", "listNetworks", "listService
 const LOCAL: Readonly<Record<string, readonly object[]>> = {
   version: [{}],
   info: [{}],
+  createDashboardLink: [{}],
   openPast: [{ atMs: earlierMs }],
   readPast: [...PAST, "listFiles"].flatMap((method) => {
     const request = ControlService[method as keyof ControlService].requestSerialize(CONTROL[method]?.[0] as never);
