@@ -18,7 +18,7 @@ function editText({ action, atMs, by, paths }: ObjectEdit): string {
   return `${printTimestamp(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
 }
 
-function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {
+export function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {
   const before = runningBefore === runningAfter ? "" : `${runningBefore} -> `;
   return `tasks: ${before}${runningAfter} running, ${created} created, ${failed} failed`;
 }

@@ -15,12 +15,9 @@ export function problemsOf({ findings }: NetworkDoctorResponse): readonly Doctor
 }
 
 export function doctorText(found: NetworkDoctorResponse, options: { readonly verbose: boolean }): string {
-  const { dataPathPort, findings, networkMtu, nodes, paths, pathMtuNeeded, pathsTried } = found;
+  const { findings, nodes, paths } = found;
   const problems = problemsOf(found);
   const notes = findings.filter((each) => !problems.includes(each));
-  const requested = nodes.filter(({ silence }) => silence === "").length;
-  const what = `${count(requested, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
-  const verdict = problems.length === 0 ? "No problems found" : `${count(problems.length, "problem")} found`;
   return [
     table([
       ["NODE", "ADDRESS", "TO OTHERS", "FROM OTHERS", "PATH MTU", "LATENCY", "CLOCK", "MENDED"],
@@ -28,13 +25,24 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
     ]),
     ...(options.verbose ? ["\n", table([PATH_HEADINGS, ...paths.map((path) => pathLine(path, nodes))])] : []),
     "\n",
-    networkMtu === 0
-      ? ""
-      : `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; VXLAN uses UDP port ${dataPathPort}.\n`,
-    `${verdict}: ${what}.\n`,
+    found.networkMtu === 0 ? "" : `${requirementsText(found)}\n`,
+    `${verdictText(found)}\n`,
     ...problems.map(({ text }, at) => `\n${at + 1}. ${message(text)}\n`),
     ...notes.map(({ text }) => `\nNote: ${message(text)}\n`),
   ].join("");
+}
+
+export function verdictText(found: NetworkDoctorResponse): string {
+  const { nodes, pathsTried } = found;
+  const problems = problemsOf(found);
+  const requested = nodes.filter(({ silence }) => silence === "").length;
+  const what = `${count(requested, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
+  const verdict = problems.length === 0 ? "No problems found" : `${count(problems.length, "problem")} found`;
+  return `${verdict}: ${what}.`;
+}
+
+export function requirementsText({ dataPathPort, networkMtu, pathMtuNeeded }: NetworkDoctorResponse): string {
+  return `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; VXLAN uses UDP port ${dataPathPort}.`;
 }
 
 const PATH_HEADINGS = ["FROM", "TO", "VXLAN", "OTHER UDP", "PATH MTU", "LATENCY", "THROUGH VXLAN"];
@@ -75,7 +83,7 @@ function mtuText(mtu: number): string {
   return mtu === 0 ? "-" : String(mtu);
 }
 
-function latency(us: number | undefined): string {
+export function latency(us: number | undefined): string {
   return us === undefined ? "-" : `${(us / 1_000).toFixed(us < 10_000 ? 2 : 0)}ms`;
 }
 

@@ -1,5 +1,137 @@
 // The views of networks, volumes, secrets and configs.
 
-export type ResourceViews = Readonly<Record<never, never>>;
+import type { NoParams, Stream, TaskRow, View } from "./common.ts";
 
-export type ResourceStreams = Readonly<Record<never, never>>;
+export interface NetworkRow {
+  readonly id: string;
+  readonly name: string;
+  readonly driver: string;
+  /** Such as "ingress" or "internal". */
+  readonly traits: readonly string[];
+  readonly subnets: readonly string[];
+  readonly services: readonly string[];
+}
+
+export interface PortRow {
+  readonly service: string;
+  /** "8080/tcp", or "any/tcp" if each node chooses. */
+  readonly published: string;
+  readonly target: number;
+  readonly isIngress: boolean;
+}
+
+export interface NetworkService {
+  readonly name: string;
+  readonly addresses: readonly string[];
+  readonly aliases: readonly string[];
+}
+
+/** What only the managers know, and only about the present. */
+export interface NetworkUsage {
+  readonly subnets: readonly { readonly subnet: string; readonly used: number; readonly total: number }[];
+  readonly containers: readonly (Pick<TaskRow, "id" | "name" | "node" | "nodeId"> & Addressed)[];
+  readonly warnings: readonly string[];
+}
+
+interface Addressed {
+  readonly addresses: readonly string[];
+}
+
+export interface NetworkDetail extends Omit<NetworkRow, "services"> {
+  readonly gateways: readonly string[];
+  /** Both are 0 if unset. */
+  readonly mtu: number;
+  readonly vni: number;
+  readonly createdAtMs: number;
+  readonly labels: readonly string[];
+  readonly options: readonly string[];
+  readonly services: readonly NetworkService[];
+  readonly tasks: readonly (TaskRow & Addressed)[];
+  readonly tasksOmitted: number;
+  readonly usage: NetworkUsage;
+}
+
+/** "unreported" is a path that may have been probed, but whose result the manager left out. */
+export type PathKind =
+  | "self"
+  | "ok"
+  | "lost"
+  | "no-vxlan"
+  | "no-udp"
+  | "no-reply"
+  | "small-mtu"
+  | "problem"
+  | "unprobed"
+  | "unreported";
+
+export interface MatrixRow {
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  /** Why the node did not take part. Empty if it did. */
+  readonly absence: string;
+  /** The paths from this node, in the order of the rows. `detail` has the round-trip time and the MTU. */
+  readonly cells: readonly { readonly kind: PathKind; readonly detail: string }[];
+}
+
+export interface DoctorReport {
+  readonly verdict: string;
+  readonly findings: readonly { readonly isProblem: boolean; readonly text: string }[];
+  readonly rows: readonly MatrixRow[];
+  readonly notes: readonly string[];
+}
+
+export interface VolumeRow {
+  readonly name: string;
+  readonly nodeId: string;
+  readonly node: string;
+  /** As in `volume ls --cluster`. */
+  readonly status: string;
+  readonly services: readonly string[];
+  readonly homeOf: readonly string[];
+  /** Absent unless it was measured. */
+  readonly sizeBytes?: number;
+}
+
+export interface VolumeList {
+  readonly copies: readonly VolumeRow[];
+  readonly warnings: readonly string[];
+}
+
+export interface FileUse {
+  readonly service: string;
+  readonly target: string;
+  readonly version: number;
+  /** The service has moved on, but its update is not finished. */
+  readonly isOutdated: boolean;
+}
+
+/** Invariant: no view has the content of a secret or config. */
+export interface FileRow {
+  readonly id: string;
+  readonly kind: "secret" | "config";
+  readonly name: string;
+  readonly version: number;
+  readonly updatedAtMs: number;
+  readonly labels: readonly string[];
+  readonly uses: readonly FileUse[];
+}
+
+export interface FileVersionRow {
+  readonly number: number;
+  readonly createdAtMs: number;
+}
+
+export interface ResourceViews {
+  readonly networks: View<NoParams, { readonly networks: readonly NetworkRow[]; readonly ports: readonly PortRow[] }>;
+  readonly network: View<{ readonly name: string }, NetworkDetail>;
+  readonly volumes: View<NoParams, VolumeList>;
+  readonly files: View<NoParams, readonly FileRow[]>;
+  readonly fileVersions: View<{ readonly id: string }, readonly FileVersionRow[]>;
+}
+
+/** Each has one item. They are not views, because they load the nodes and must run only on request. */
+export interface ResourceStreams {
+  readonly networkDoctor: Stream<NoParams, DoctorReport>;
+  readonly volumeSizes: Stream<NoParams, VolumeList>;
+}

@@ -10,6 +10,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../../proto/gen/streams.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { DOCTOR_PATHS_MAX } from "../../../proto/model/network/path-check.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { Store } from "../../store/store.ts";
@@ -43,8 +44,6 @@ const TOKEN_BYTES = 16;
 /** The time allowed for an unresponsive path, and how many paths a node probes concurrently. */
 const PATH_MS_MAX = 5_000;
 const PROBE_CONCURRENCY = 8;
-/** Above this many paths, only those with problems are returned. */
-const PATHS_REPORTED_MAX = 2_500;
 /** Maximum unresponsive hosts that the other nodes probe. */
 const UNRESPONSIVE_PROBED_MAX = 16;
 /** How long the result of a run appears as a warning. */
@@ -152,7 +151,7 @@ export class NetworkDoctor {
     const paths = pathsOf(nodes);
     const isWrong = (path: MeasuredPath): boolean =>
       !path.direct || path.tunnel === false || path.tunnelFull === false || path.mtu < neededMtu(nodes, path.to);
-    const reported = paths.length <= PATHS_REPORTED_MAX ? paths : paths.filter(isWrong).slice(0, PATHS_REPORTED_MAX);
+    const reported = paths.length <= DOCTOR_PATHS_MAX ? paths : paths.filter(isWrong).slice(0, DOCTOR_PATHS_MAX);
     return {
       nodes: nodes.map((node) => doctorNode(node, paths)),
       paths: reported.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs }) => ({

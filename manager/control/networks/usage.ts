@@ -1,11 +1,11 @@
 // Finds the users of a network and counts its allocated addresses.
 
 import type { NetworkTask, SubnetUse } from "../../../proto/gen/control.ts";
-import { isIngressPort } from "../../../proto/model/network/port.ts";
+import { addressesOn, usesNetwork } from "../../../proto/model/network/users.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isOnNetwork } from "../../../proto/model/task/networks.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { offsetOf, spanOf } from "../../addresses/span.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
@@ -16,23 +16,17 @@ import { compareText } from "../text.ts";
 const NEARLY_FULL = 75;
 
 /** Returns the attached services. For the ingress network, these are the services with ingress ports. */
-export function servicesOn(view: ReadTx, { id, spec }: NormalizedNetwork): readonly NormalizedService[] {
-  return view.services.all().filter((service) => {
-    if (service.pendingDelete) return false;
-    if (spec.ingress) return service.spec.endpoint.ports.some(isIngressPort);
-    return isOnNetwork(service.spec.task, id);
-  });
+export function servicesOn(view: ReadTx, network: NormalizedNetwork): readonly NormalizedService[] {
+  return view.services.all().filter((service) => usesNetwork(service, network));
 }
 
 /** Returns the attached tasks that have not exited and the standalone containers, sorted by name. */
 export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
   const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
-    if (isTerminal(task.status.state)) return [];
-    if (task.status.state < TaskState.ASSIGNED && !wantsToRun(task.desiredState)) return [];
-    const attachment = task.networks.find((each) => each.networkId === networkId);
-    if (attachment === undefined) return [];
+    const addresses = addressesOn(task, networkId);
+    if (addresses === undefined) return [];
     const { id, nodeId, serviceId } = task;
-    return [{ id, name: taskName(task), serviceId, nodeId, addresses: attachment.addresses }];
+    return [{ id, name: taskName(task), serviceId, nodeId, addresses }];
   });
   for (const { addresses, id, names, nodeId } of view.attachments.byNetwork(networkId))
     found.push({ id, name: names[0] ?? "", serviceId: "", nodeId, addresses });

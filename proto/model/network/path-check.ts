@@ -9,3 +9,6 @@ export const CHECKED_PEERS_MAX = 5;
 export function isDegraded({ state, message }: Pick<NodeStatus, "state" | "message">): boolean {
   return state === NodeStatus_State.READY && message !== "";
 }
+
+/** Above this many paths, `network doctor` returns only those with problems, and at most this many. */
+export const DOCTOR_PATHS_MAX = 2_500;

@@ -1,8 +1,32 @@
 // Serves the views of networks, volumes, secrets and configs.
 
+import { NETWORK_DOCTOR_MS } from "../../../cli/network/doctor.ts";
 import type { ResourceStreams, ResourceViews } from "../../api/resources.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
+import { doctorReport } from "./resources/doctor.ts";
+import { fileRows, fileVersions } from "./resources/files.ts";
+import { networkDetail, networkRows, portRows } from "./resources/networks.ts";
+import { listVolumes } from "./resources/volumes.ts";
 
-export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {};
+export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {
+  networks: { load: ({ snapshot }) => ({ networks: networkRows(snapshot), ports: portRows(snapshot) }) },
+  network: { load: (context, { name = "" }) => networkDetail(context, name), throttleMs: 2_000, everyMs: 15_000 },
+  // Each load queries every node.
+  volumes: {
+    load: ({ control, signal }) => listVolumes(control, { sizes: false, signal }),
+    throttleMs: 10_000,
+    everyMs: 30_000,
+  },
+  files: { load: ({ snapshot }) => fileRows(snapshot) },
+  fileVersions: { load: (context, { id = "" }) => fileVersions(context, id), throttleMs: 2_000 },
+};
 
-export const RESOURCE_STREAMS: StreamHandlers<ResourceStreams> = {};
+export const RESOURCE_STREAMS: StreamHandlers<ResourceStreams> = {
+  async *networkDoctor({ client, signal }) {
+    const control = await client.control();
+    yield doctorReport(await control.networkDoctor({}, { signal, timeoutMs: NETWORK_DOCTOR_MS }));
+  },
+  async *volumeSizes({ client, signal }) {
+    yield await listVolumes(await client.control(), { sizes: true, signal });
+  },
+};

@@ -1,0 +1,60 @@
+// Secrets and configs with their users. Only metadata is copied, never the content.
+
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import type { NormalizedService } from "../../../../../proto/model/objects.ts";
+import { FILE_KINDS, FILE_KIND_NAMES, targetPath } from "../../../../../proto/model/secrets/files.ts";
+import { specStillNeeded } from "../../../../../proto/model/service/working-spec.ts";
+import { wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { labelTexts } from "../../../../cli/format/labels.ts";
+import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { ViewContext } from "../../handlers.ts";
+import { byName } from "./order.ts";
+
+export function fileRows(snapshot: Snapshot): readonly FileRow[] {
+  const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
+  const all = services.sort((a, b) => byName(a.spec, b.spec)).flatMap((service) => usesBy(snapshot, service));
+  const uses = Map.groupBy(all, ({ fileId }) => fileId);
+  return FILE_KIND_NAMES.flatMap((kind) =>
+    [...snapshot[`${kind}s`].values()].map(({ current, id, meta, spec }) => ({
+      id,
+      kind,
+      name: spec.name,
+      version: current,
+      updatedAtMs: meta.updatedAtMs,
+      labels: labelTexts(spec.labels).toSorted(),
+      uses: uses.get(id)?.map(({ use }) => use) ?? [],
+    })),
+  ).sort(byName);
+}
+
+/** Includes what an unfinished update still needs, because such a file is not unused. */
+function usesBy(
+  snapshot: Snapshot,
+  service: NormalizedService,
+): readonly { readonly fileId: string; readonly use: FileUse }[] {
+  const tasks = snapshot.tasksOf(service.id).filter(({ desiredState }) => wantsToRun(desiredState));
+  const specs = [service.spec.task, specStillNeeded(service)?.task, ...tasks.map(({ spec }) => spec)];
+  const found = new Map<string, { readonly fileId: string; readonly use: FileUse }>();
+  for (const [index, spec] of specs.entries())
+    for (const kind of FILE_KIND_NAMES)
+      for (const reference of spec?.container[`${kind}s`] ?? []) {
+        const { id, target, version } = reference;
+        const key = `${id} ${version} ${target}`;
+        if (found.has(key)) continue;
+        const use = { service: service.spec.name, target: targetPath(kind, reference), version, isOutdated: index > 0 };
+        found.set(key, { fileId: id, use });
+      }
+  return [...found.values()];
+}
+
+/** Returns the retained versions, newest first. */
+export async function fileVersions(
+  { control, signal, snapshot }: ViewContext,
+  id: string,
+): Promise<readonly FileVersionRow[]> {
+  const kind = FILE_KIND_NAMES.find((each) => snapshot[`${each}s`].has(id));
+  if (kind === undefined) throw new SwarmError("NotFound", `secret or config ${id} not found`);
+  const { versions } = await control.getFile({ kind: FILE_KINDS[kind], ref: id }, { signal });
+  return versions.map(({ createdAtMs, number }) => ({ number, createdAtMs })).reverse();
+}

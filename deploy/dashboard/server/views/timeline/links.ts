@@ -1,0 +1,61 @@
+// Names an object of an event or a difference, with a link if it has a page. Pure.
+
+import { capitalize } from "../../../../cli/format/capitalize.ts";
+import type { Phrase } from "../../../api/timeline.ts";
+
+export interface Named {
+  readonly type: string;
+  readonly id: string;
+  readonly name: string;
+  /** A removed object has no page. */
+  readonly isGone: boolean;
+}
+
+const NOUNS = new Map([
+  ["update", "update of"],
+  ["leader", "node"],
+  ["volume_copy", "copy of volume"],
+  ["step", "deploy step"],
+  ["revision", "revision of"],
+  ["version", "version of"],
+  ["token", "join token for role"],
+  ["login", "registry credentials for"],
+  ["user_ca", "user CA"],
+]);
+
+export function objectPhrases(object: Named): readonly Phrase[] {
+  const { id, isGone, name, type } = object;
+  const text = (name || id).replace(/^(sha256:)?([0-9a-z]{12})[0-9a-z]{13,}$/, (all, _, start: string) =>
+    all === id ? start : all,
+  );
+  const to = isGone ? undefined : pageOf(object);
+  const noun = `${capitalize(NOUNS.get(type) ?? type)} `;
+  return [noun, to === undefined ? text : { text, to }];
+}
+
+function pageOf(object: Named): string | undefined {
+  const [id, name] = [encodeURIComponent(object.id), encodeURIComponent(object.name)];
+  switch (object.type) {
+    case "service":
+    case "update":
+      return `/services/${name}`;
+    case "revision":
+      return `/services/${name}/revisions`;
+    case "task":
+      return `/tasks/${id}`;
+    case "node":
+    case "leader":
+      return `/nodes/${id}`;
+    case "stack":
+    case "network":
+      return `/${object.type}s/${name}`;
+    case "secret":
+    case "config":
+      return `/secrets?q=${name}`;
+    case "volume":
+    case "volume_copy":
+      return `/volumes?q=${name}`;
+    default:
+      return undefined;
+  }
+}
