@@ -1,6 +1,7 @@
 // Summarizes a service in one row, with one status.
 
 import { shortImageName } from "../../../../../proto/model/image/service-image.ts";
+import { crashLoop } from "../../../../../proto/model/monitoring/conditions.ts";
 import { effectivePorts } from "../../../../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { type TaskCounts, taskCounts } from "../../../../../proto/model/service/counts.ts";
@@ -24,11 +25,12 @@ export function serviceRows(cluster: Cluster, services: readonly NormalizedServi
   return services.map((service) => serviceSummary(cluster, service)).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-export function serviceSummary({ snapshot }: Cluster, service: NormalizedService): ServiceSummary {
+export function serviceSummary({ nowMs, snapshot }: Cluster, service: NormalizedService): ServiceSummary {
   const { id, meta, revision, spec } = service;
   const tasks = snapshot.tasksOf(id);
   const counts = taskCounts(service, tasks, snapshot.nodes);
-  const crash = undefined;
+  const loop = crashLoop(service, tasks, nowMs);
+  const crash = typeof loop === "object" ? { taskId: loop.taskId ?? "", reason: loop.reason } : undefined;
   return {
     id,
     name: spec.name,

@@ -72,9 +72,10 @@ export function summaryOf(event: EventMessage): readonly Phrase[] {
 }
 
 function detailsOf(action: string, attributes: Attributes): string {
-  const { changed = "", exitCode = "0", oomKilled } = attributes;
+  const { changed = "", exitCode = "0", oomKilled, reason = "" } = attributes;
   if (oomKilled === "true") return "out of memory";
-  if (exitCode !== "0") return `exit code ${exitCode}`;
+  // The reason is shown below the summary.
+  if (exitCode !== "0") return reason.includes(`(${exitCode})`) ? "" : `exit code ${exitCode}`;
   if (action !== "update") return "";
   const transitions = transitionsOf(attributes).map((field) => {
     const [before, after] = ["old", "new"].map((end) => attributes[`${field}.${end}`]?.replace(/@sha256:\w+$/, ""));

@@ -15,7 +15,7 @@ import { NoMatch, ServiceLinks, Warnings } from "./lists.tsx";
 import { useRequest } from "./request.ts";
 
 const STATUSES = new Map<string, readonly [tone: Tone, label: string, meaning: string]>([
-  ["home", ["ok", "Home", "The data is here. Its service runs on this node or will return to it."]],
+  ["home", ["ok", "Home", "The data is here, so its tasks return to this node."]],
   ["stale", ["warning", "Stale", 'An old copy that no task starts on. "tsswarm volume use" switches to it.']],
   ["missing", ["error", "Missing", "The directory has disappeared, so tasks are rejected. Is its disk mounted?"]],
   ["node down", ["error", "Node down", "Shown as last reported. The data is out of reach until the node returns."]],

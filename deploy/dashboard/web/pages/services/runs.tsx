@@ -53,7 +53,7 @@ function Results({ taskCount, tasks }: JobRun): VNode {
   return (
     <>
       {tasks.map(({ exitCode, id, name, status }) => (
-        <div key={id}>
+        <div key={id} class="service-result">
           <Link to={pathOf("tasks", id)}>{name}</Link>{" "}
           <span class="muted">{exitCode === undefined ? status.label.toLowerCase() : `exit code ${exitCode}`}</span>
         </div>
