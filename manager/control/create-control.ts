@@ -150,7 +150,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     setFile: (request, context) => setFile(deps, request, context),
     removeFile: (request) => removeFile(deps, request),
 
-    watch: (request, context) => watch(store, request, context),
+    watch: (request, context) => watch(deps, request, context),
     logs: (request, context) => logs(deps, request, context),
     dialNode: (requests, context) => dialNode(deps, requests, context),
     exec: (requests, context) => exec(deps, requests, context),

@@ -8,7 +8,7 @@ import type { StoreCommit } from "../../store/store.ts";
 import type { Store } from "../../store/store.ts";
 
 /** Maximum changes buffered for the reader. */
-const WAITING_MAX = 20_000;
+export const WAITING_MAX = 20_000;
 
 /**
  * Yields everything committed after this call. Throws ResourceExhausted if the reader falls behind. The subscription

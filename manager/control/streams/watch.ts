@@ -1,5 +1,6 @@
 // Watches the cluster: optionally the existing objects, then every committed change of the requested kinds.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { StoreChange, type WatchMessage, type WatchRequest } from "../../../proto/gen/control.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
@@ -8,15 +9,18 @@ import { KINDS, KIND_NAMES, type Kind, type Objects } from "../../store/kinds.ts
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { committedChanges } from "./changes.ts";
+import { coalescedChanges } from "./coalesced-changes.ts";
 import { isHidden, redactFor } from "../redact.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
+
+const COALESCE_MS_MAX = 60_000;
 
 /**
  * With `include_present`, existing objects are sent first as created, followed by an empty message. Throws
  * ResourceExhausted if the reader falls too far behind, and it must then list and watch again.
  */
 export async function* watch(
-  store: Store,
+  { clock, store }: { readonly clock: Clock; readonly store: Store },
   request: WatchRequest,
   context: CallContext,
 ): AsyncGenerator<WatchMessage, void, undefined> {
@@ -29,7 +33,13 @@ export async function* watch(
         .map((event) => changeFor(context, event)),
       StoreChange,
     );
-  const later = committedChanges(store, context.signal);
+  const { coalesceMs = 0 } = request;
+  if (coalesceMs > COALESCE_MS_MAX)
+    throw invalidField({ path: "coalesceMs", value: `${coalesceMs}` }, `the maximum is ${COALESCE_MS_MAX}`);
+  const later =
+    coalesceMs === 0
+      ? committedChanges(store, context.signal)
+      : coalescedChanges({ clock, store, wants, delayMaxMs: coalesceMs }, context.signal);
   const view = store.view();
   const present = request.includePresent ? presentOf(view) : [];
   const { version } = view;

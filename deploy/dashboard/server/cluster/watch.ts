@@ -14,6 +14,8 @@ const CONNECT_MS = 30_000;
 const PROBE_MS = 2_000;
 /** Longer than a manager waits for a leader. */
 const IDLE_MS = 5_000;
+/** The leader delays changes this long only if there are many, and many users. */
+const COALESCE_MS = 5_000;
 
 export interface WatchOptions {
   readonly client: DaemonClient;
@@ -71,7 +73,8 @@ interface FollowOptions extends Pick<WatchOptions, "onSnapshot"> {
 async function follow({ control, kinds, onMessage, onSnapshot }: FollowOptions, signal: AbortSignal): Promise<never> {
   const replica = new Replica();
   let isComplete = false;
-  for await (const { changes } of control.watch({ kinds, serviceId: "", includePresent: true }, { signal })) {
+  const request = { kinds, serviceId: "", includePresent: true, coalesceMs: COALESCE_MS };
+  for await (const { changes } of control.watch(request, { signal })) {
     signal.throwIfAborted();
     onMessage();
     for (const change of changes) replica.apply(change);

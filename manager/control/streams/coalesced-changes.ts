@@ -1,0 +1,63 @@
+// Streams the last change of each object to a reader that needs only the current state. Such readers share a rate
+// limit, so that their number hardly affects the leader: a single change is sent at once, and many are sent later.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Notifier } from "../../../proto/base/notifier.ts";
+import type { StoreCommit, StoreEvent } from "../../store/events.ts";
+import type { Store } from "../../store/store.ts";
+import { WAITING_MAX } from "./changes.ts";
+
+/** The pause after sending, per change and reader. Masking and encoding a change takes a few percent of it. */
+const PAUSE_PER_CHANGE_MS = 4;
+const PAUSE_MIN_MS = 50;
+
+const readers = new WeakMap<Store, Set<Notifier>>();
+
+export interface CoalesceOptions {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly wants: (event: StoreEvent) => boolean;
+  readonly delayMaxMs: number;
+}
+
+/** Like `committedChanges`, but each result combines the commits since the previous one. */
+export function coalescedChanges(
+  { clock, delayMaxMs, store, wants }: CoalesceOptions,
+  signal: AbortSignal,
+): AsyncGenerator<Pick<StoreCommit, "events" | "version">, void, undefined> {
+  const waiting = new Map<string, StoreEvent>();
+  const notice = new Notifier();
+  const all = readers.get(store) ?? new Set();
+  readers.set(store, all.add(notice));
+  let version = 0;
+  const unsubscribe = store.subscribe((commit) => {
+    ({ version } = commit);
+    for (const event of commit.events) if (wants(event)) waiting.set(`${event.kind}/${event.object.id}`, event);
+    if (waiting.size > WAITING_MAX) stop();
+    if (waiting.size > 0) notice.raise();
+  });
+  const stop = (): void => {
+    unsubscribe();
+    all.delete(notice);
+    signal.removeEventListener("abort", stop);
+  };
+  if (signal.aborted) stop();
+  else signal.addEventListener("abort", stop, { once: true });
+  return (async function* () {
+    try {
+      for (;;) {
+        await notice.wait(signal);
+        if (waiting.size > WAITING_MAX)
+          throw new SwarmError("ResourceExhausted", "the watcher fell too far behind; list and watch again");
+        const events = [...waiting.values()];
+        waiting.clear();
+        yield { events, version };
+        const pauseMs = Math.max(PAUSE_MIN_MS, events.length * all.size * PAUSE_PER_CHANGE_MS);
+        await clock.sleep(Math.min(delayMaxMs, pauseMs), signal);
+      }
+    } finally {
+      stop();
+    }
+  })();
+}
