@@ -37,3 +37,11 @@ export interface TaskRow {
   readonly sinceMs: number;
   readonly error: string;
 }
+
+export interface AttentionItem extends Status {
+  /** The node, service or stack. Empty for the cluster itself. */
+  readonly subject: string;
+  readonly reason: string;
+  /** The segments of the path at which the problem is diagnosed. */
+  readonly path: readonly string[];
+}

@@ -1,7 +1,6 @@
 // The views of the node pages.
 
-import type { NoParams, Status, TaskRow, View } from "./common.ts";
-import type { AttentionItem } from "./overview.ts";
+import type { AttentionItem, NoParams, Status, TaskRow, View } from "./common.ts";
 
 export interface NodeRow {
   readonly id: string;

@@ -1,15 +1,7 @@
 // The views of the overview page.
 
-import type { NoParams, Status, Tone, View } from "./common.ts";
+import type { AttentionItem, NoParams, Tone, View } from "./common.ts";
 import type { NodeRow } from "./nodes.ts";
-
-export interface AttentionItem extends Status {
-  /** The node, service or stack. Empty for the cluster itself. */
-  readonly subject: string;
-  readonly reason: string;
-  /** The segments of the path at which the problem is diagnosed. */
-  readonly path: readonly string[];
-}
 
 export type Tile = readonly [name: string, tone: Tone, label: string];
 

@@ -13,7 +13,7 @@ export function writeStored(key: string, value: string | undefined): void {
   try {
     if (value === undefined) localStorage.removeItem(key);
     else localStorage.setItem(key, value);
-  } catch {
-    // Callers also hold the value in memory, where it lasts until the page is reloaded.
+  } catch (error) {
+    console.warn(`${key} cannot be stored, so it lasts only until the page is reloaded`, error);
   }
 }

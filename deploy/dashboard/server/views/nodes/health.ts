@@ -8,7 +8,7 @@ import { type NormalizedNode, normalizeNode } from "../../../../../proto/model/o
 import { portConflictText } from "../../../../cli/service/port-conflicts.ts";
 import { managerStatusName } from "../../../../docker/json/objects.ts";
 import type { NodeHealth, Quorum } from "../../../api/nodes.ts";
-import type { AttentionItem } from "../../../api/overview.ts";
+import type { AttentionItem } from "../../../api/common.ts";
 
 const ITEMS_MAX = 50;
 

@@ -14,8 +14,7 @@ import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { failureOf, groupBySlot } from "../../../../cli/service/progress/view.ts";
-import type { Tone } from "../../../api/common.ts";
-import type { AttentionItem } from "../../../api/overview.ts";
+import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { byText } from "../nodes/node-row.ts";
 

@@ -2,8 +2,8 @@
 
 import "./overview.css";
 import type { VNode } from "preact";
-import type { Tone } from "../../../api/common.ts";
-import type { AttentionItem, Overview } from "../../../api/overview.ts";
+import type { AttentionItem, Tone } from "../../../api/common.ts";
+import type { Overview } from "../../../api/overview.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
 import { Icon } from "../../ui/icon.tsx";
 import { Card } from "../../ui/layout.tsx";
