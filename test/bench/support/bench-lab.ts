@@ -37,12 +37,14 @@ export class BenchLab {
       readonly managers?: number;
       readonly workers: number;
       readonly metrics?: boolean;
+      readonly daemonFlags?: Lab["daemonFlags"];
     },
     body: (bench: BenchLab) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const { name, managers = 1, workers, metrics } = options;
-    const lab = planLab({ name: `b${process.pid}-${name}`, managers, workers, metrics, nowMs: systemClock.now() });
+    const { name, managers = 1, workers, metrics, daemonFlags = {} } = options;
+    const plan = planLab({ name: `b${process.pid}-${name}`, managers, workers, metrics, nowMs: systemClock.now() });
+    const lab = { ...plan, daemonFlags };
     await labUp(lab, signal);
     const bench = new BenchLab(lab);
     try {
