@@ -31,7 +31,7 @@ async function setUp(t: TestContext) {
   const client = { control: () => Promise.resolve(control), local: () => Promise.resolve({}) };
   const load = ({ snapshot }: ViewContext) => {
     daemon.loads += 1;
-    return [...snapshot.tasks.keys()];
+    return [...snapshot.tasks.keys()].sort();
   };
   const account = new Account(
     { cluster: "test", connect: () => client as unknown as DaemonClient, env: undefined, signal: t.signal },
