@@ -12,10 +12,14 @@ import { planLines, planSummary } from "../../../cli/stack/report.ts";
 import type { Action, Plan, PlannedTaskRow } from "../../api/actions.ts";
 import { type Caller, contextFor, runCli } from "./cli.ts";
 import { type CliCommand, commandOf } from "./command.ts";
+import { releasedChanges } from "./held.ts";
 import { type Target, digestOf } from "./target.ts";
 
 const ROWS_MAX = 500;
 const LINE_MAX = 2_000;
+
+const RELEASED =
+  "This also continues the update that is on hold. The remaining tasks get its changes, unless this plan replaces them:";
 
 const CHANGES: Readonly<Record<PlannedTask_Action, PlannedTaskRow["change"]>> = {
   [PlannedTask_Action.KEEP]: "Keep",
@@ -53,9 +57,13 @@ export async function planAction(caller: Caller, { action, state }: Target): Pro
     },
   });
   await showPlanOf(context, action, command);
-  const { changes, summary, tasks } = found;
+  const { summary, tasks } = found;
+  const released = await releasedChanges(context, action, found.changes.length > 0);
+  const isSteering = action.kind === "promote" || action.kind === "resume";
+  const changes = isSteering ? released : found.changes;
+  if (!isSteering && released.length > 0) warnings.unshift([RELEASED, ...released].join("\n"));
   // A drain warns of data that stays behind. Other warnings follow the status of tasks.
-  const token = digestOf([action, state, changes, action.kind === "drain" ? warnings : []]);
+  const token = digestOf([action, state, changes, released, action.kind === "drain" ? warnings : []]);
   const rank = ({ change, error }: PlannedTaskRow): number => (error === "" ? 1 + Number(change === "Keep") : 0);
   return {
     token,

@@ -37,7 +37,7 @@ export function PlanView({ plan }: { readonly plan: Plan }): VNode {
           {warnings.map((warning) => warning.replace(/^WARNING: /, "")).join("\n")}
         </Notice>
       )}
-      {hasProblems && <Notice tone="warning">Some tasks would not run. The table has the reasons.</Notice>}
+      {hasProblems && <Notice tone="warning">Some tasks cannot start or move. The table has the reasons.</Notice>}
       {changes.length > 0 && (
         <ul class="action-diff" aria-label="Changes">
           {changes.map((line, index) => (
