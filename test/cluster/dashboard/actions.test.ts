@@ -1,10 +1,7 @@
 // Every action of the dashboard in a browser, with its effect checked through the API.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
 import { test } from "node:test";
 import type { Locator, Page } from "playwright-core";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
@@ -16,8 +13,8 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
 import { bound } from "../support/timeouts.ts";
-import { relayClusterPort } from "../support/user-client.ts";
 import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { openViewer } from "./support/viewer.ts";
 
 const lab = await openTestLab({ name: "action", workers: 1 });
 const QUICK = ["--update-monitor", "100ms", "--rollback-monitor", "100ms", "--stop-grace-period", "1s"];
@@ -28,7 +25,6 @@ const dashboard = await startDashboard(["dashboard", "--port", "0"], { TSSWARM_H
 const browser = await launchBrowser();
 const page = await openPage(browser, dashboard.link, { permissions: ["clipboard-read", "clipboard-write"] });
 const dialog = page.getByRole("dialog");
-const relay = await relayClusterPort(lab, "m1");
 
 function button(scope: Page | Locator, name: string): Locator {
   return scope.getByRole("button", { name, exact: true });
@@ -109,8 +105,11 @@ test("a canary is promoted, and then rolled back", async () => {
   assert.match(await planned("tsswarm service update --image=tsswarm/demo:2 --canary=1 web"), /Only 1 task/);
   await confirm("Update", "Accepted");
   assert.deepEqual(await images(), [DEMO, "tsswarm/demo:2"]);
+  await button(page, "Restart").click();
+  assert.match(await planned("tsswarm service update --force web"), /update that is on hold.*demo:1 -> \S+demo:2/s);
+  await button(dialog, "Cancel").click();
   await button(page, "Promote").click();
-  await planned("tsswarm service promote web");
+  assert.match(await planned("tsswarm service promote web"), /image: tsswarm\/demo:1 -> tsswarm\/demo:2/);
   await confirm("Promote");
   assert.deepEqual(await images(), ["tsswarm/demo:2", "tsswarm/demo:2"]);
   await button(page, "Roll back").click();
@@ -140,6 +139,28 @@ test("a service returns to a chosen revision", async () => {
   await planned("tsswarm service rollback --to=1 web");
   await confirm("Roll back");
   assert.deepEqual((await service()).spec.task.container.env, ["KEY=secret", "OLD=1"]);
+});
+
+test("an update that the cluster rolls back is reported as a failure", async () => {
+  const monitor = ["--update-failure-action", "rollback", "--update-monitor", "5s", "--rollback-monitor", "100ms"];
+  await lab.create(
+    "fragile",
+    ...monitor,
+    "--stop-grace-period",
+    "1ms",
+    DEMO,
+    "sh",
+    "-c",
+    "[ $BAD ] || exec sleep 9999; exit 1",
+  );
+  await lab.untilRunning("fragile", 1);
+  await page.goto("/services/fragile");
+  await edit("Environment", { "Name 1": "BAD", "Value of BAD": "1" });
+  await button(dialog, "Update").click();
+  await dialog.getByText(/Accepted, but it did not succeed/).waitFor();
+  await dialog.getByText(/service rolled back/).waitFor();
+  assert.deepEqual((await service("fragile")).spec.task.container.env, []);
+  await lab.remove("fragile");
 });
 
 test("a scheduled job runs now", async () => {
@@ -177,7 +198,12 @@ test("a pasted stack is rejected with a local file, and deployed without it", as
   await button(page, "Review").click();
   await page.getByText('stdin:5: env file: a pasted stack cannot read the local file "vars"').waitFor();
   await button(page, "Back").click();
-  await page.getByLabel("Stack file").fill(file + `# ${'"'.repeat(97)}\n`.repeat(5_200));
+  // Near the size limit, in characters that JSON escapes. Filling the field would take minutes, unlike pasting.
+  const large = file + `# ${'"'.repeat(97)}\n`.repeat(5_200);
+  await page.evaluate(`navigator.clipboard.writeText(${JSON.stringify(large)})`);
+  await page.getByLabel("Stack file").selectText();
+  await page.keyboard.press("Control+v");
+  assert.ok((await page.getByLabel("Stack file").inputValue()) === large);
   await button(page, "Review").click();
   const plan = await planned("TAG=2 tsswarm stack deploy --compose-file=- shop < stack.yml", page);
   assert.match(plan, /\+ service shop_api/);
@@ -200,18 +226,8 @@ test("a deploy that prunes continues after its page is left", async () => {
   assert.equal(await lab.run("stack", "services", "--format", "{{.Name}}", "shop"), "shop_other\n");
 });
 
-test("a viewer is denied an action", async (t) => {
-  const server = createServer((socket) => pipeline(socket, connect(relay), socket, () => undefined));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const endpoints = [`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`];
-  const file = JSON.parse(await lab.run("user", "create", "vera", "--role", "viewer")) as object;
-  const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/config` };
-  const input = JSON.stringify({ ...file, endpoints });
-  assert.equal((await lab.tsswarm("m1", ["context", "import", "vera", "-"], { env, input })).code, 0);
-  const { link, stop } = await startDashboard(["--context", "vera", "dashboard", "--port", "0"], env);
-  t.after(stop);
-  t.after(() => void server.close());
-  const viewer = await openPage(browser, link);
+test("a viewer is denied an action", async () => {
+  const viewer = await openViewer(browser, lab);
   const before = await service();
   await viewer.goto("/services/web");
   await button(viewer, "Environment").click();
@@ -227,6 +243,7 @@ test("a viewer is denied an action", async (t) => {
 
 test("the outcome is unknown if the connection is lost during an action", async () => {
   await lab.run("service", "update", "-d", "--update-delay", "1h", "web");
+  await page.goto("/services/web");
   await button(page, "Restart").click();
   await button(dialog, "Restart").click();
   await dialog.getByText("Accepted, in progress").waitFor();

@@ -8,8 +8,8 @@ import type { Locator } from "playwright-core";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
-import { relayClusterPort } from "../support/user-client.ts";
 import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { openViewer } from "./support/viewer.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const QUICK = ["--stop-grace-period", "1ms"];
@@ -130,7 +130,8 @@ test("a terminal runs commands, follows the window's size, and is audited", asyn
   await page.setViewportSize({ width: 1360, height: 850 });
   await page.keyboard.press("Shift+Tab");
   await page.locator("button:focus", { hasText: "Disconnect" }).waitFor();
-  await enter("exit 7");
+  await page.keyboard.press("Tab");
+  await page.keyboard.type("exit 7\n");
   await page.getByText("Exited with code 7").waitFor();
   assert.match(await audited(), /^exec .*talk/m);
 });
@@ -160,12 +161,7 @@ test("a terminal explains a command that the image lacks", async () => {
 });
 
 test("a viewer sees a task, and the daemon's denial of its logs, health results and terminal", async () => {
-  const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/config` };
-  const file = JSON.parse(await lab.run("user", "create", "vera", "--role", "viewer")) as object;
-  const input = JSON.stringify({ ...file, endpoints: [`tcp://127.0.0.1:${await relayClusterPort(lab, "m1")}`] });
-  assert.equal((await lab.tsswarm("m1", ["context", "import", "vera", "-"], { env, input })).code, 0);
-  const { link } = await startDashboard(["--context", "vera", "dashboard", "--port", "0"], env);
-  const viewer = await openPage(browser, link);
+  const viewer = await openViewer(browser, lab);
   await viewer.goto(`/tasks/${first.id}`);
   await viewer.getByText("Healthy", { exact: true }).waitFor();
   await viewer.getByText(/may not call capsules/i).waitFor();
