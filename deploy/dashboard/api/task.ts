@@ -22,6 +22,7 @@ export interface TaskDetails extends TaskRow {
   /** "running" includes a container that is not yet healthy. */
   readonly phase: "waiting" | "running" | "exited";
   readonly acceptsExec: boolean;
+  /** The step that a task has reached before it runs. */
   readonly message: string;
   readonly desiredState: string;
   /** Empty outside a stack. */

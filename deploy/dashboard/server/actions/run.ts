@@ -21,7 +21,10 @@ const FOLLOW_MS = 30 * 60_000;
 /** These errors do not show whether a request took effect. */
 const INCONCLUSIVE: readonly ErrorCode[] = ["Unavailable", "NotLeader", "DeadlineExceeded", "Cancelled", "Internal"];
 
-export async function* runAction(caller: Caller, { action, state }: Target): AsyncGenerator<ActionItem> {
+export async function* runAction(
+  caller: Caller,
+  { action, state }: Target,
+): AsyncGenerator<ActionItem, void, undefined> {
   const run: { stage: Stage; output: readonly string[]; code: number; result?: Result } = {
     stage: "unsent",
     output: [],
@@ -57,7 +60,10 @@ export async function* runAction(caller: Caller, { action, state }: Target): Asy
       await changed.wait(caller.signal);
       const { output, result, stage } = run;
       yield { type: "progress", isAccepted: stage === "accepted", output };
-      if (result !== undefined) return yield { type: "result", result };
+      if (result !== undefined) {
+        yield { type: "result", result };
+        return;
+      }
       await systemClock.sleep(REPORT_MS, caller.signal);
     }
   } finally {

@@ -28,11 +28,15 @@ export async function* serveAction(
     target = await limited(caller, (within) => readTarget(within, parsed));
     yield { type: "command", command: shellLine(commandOf(target.action)) };
     const plan = await limited(caller, (within) => planAction(within, target));
-    if (plan.token !== token) return yield { type: "plan", plan };
+    if (plan.token !== token) {
+      yield { type: "plan", plan };
+      return;
+    }
   } catch (error) {
-    return yield { type: "result", result: failedResult("unsent", error) };
+    yield { type: "result", result: failedResult("unsent", error) };
+    return;
   }
-  return yield* runAction(caller, target);
+  yield* runAction(caller, target);
 }
 
 async function limited<T>(caller: Caller, work: (caller: Caller) => Promise<T>): Promise<T> {

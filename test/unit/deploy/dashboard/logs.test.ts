@@ -29,7 +29,7 @@ function assemble(...parts: readonly TaskLogLine[]): readonly string[] {
 }
 
 function numbered(taskId: string, ...numbers: readonly number[]): LogsMessage {
-  return { warning: "", lines: numbers.map((number) => part(taskId + number, { number, atUs: number }, taskId)) };
+  return { warning: "", lines: numbers.map((number) => part(`${taskId}${number}`, { number, atUs: number }, taskId)) };
 }
 
 function follow(open: LogSource["open"], positions: readonly LogPosition[] = []): AsyncGenerator<LogBatch> {
@@ -103,8 +103,8 @@ test("lines and warnings that precede a failure of the logs are delivered", asyn
 test("a log that grows too fast is read no faster than it is sent, and then skipped to its tail", async () => {
   let [opened, produced, sent] = [0, 0, 0];
   async function* open(): AsyncGenerator<LogsMessage> {
-    if (++opened > 1) return yield numbered("a", 1_000_000);
-    for (;;) yield await Promise.resolve(numbered("a", ++produced));
+    if (++opened > 1) yield numbered("a", 1_000_000);
+    else for (;;) yield await Promise.resolve(numbered("a", ++produced));
   }
   const notices: string[] = [];
   for await (const { entries } of follow(open)) {

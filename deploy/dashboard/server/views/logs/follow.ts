@@ -76,10 +76,10 @@ class BatchReader {
   async run(signal: AbortSignal): Promise<void> {
     try {
       for await (const { lines, warning } of this.#source.open(signal)) {
-        while (this.isFull) await this.#room.wait(signal);
+        await this.#untilRoom(signal);
         if (warning !== "") this.#add(noticeAt(this.#source.clock.now() * 1_000, warning));
         for (const part of lines) {
-          while (this.isFull) await this.#room.wait(signal);
+          await this.#untilRoom(signal);
           this.#read(part);
         }
       }
@@ -97,6 +97,10 @@ class BatchReader {
     this.#positions.clear();
     this.#room.raise();
     return batch;
+  }
+
+  async #untilRoom(signal: AbortSignal): Promise<void> {
+    while (this.isFull) await this.#room.wait(signal);
   }
 
   #read(part: TaskLogLine): void {

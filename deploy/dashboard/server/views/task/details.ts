@@ -36,7 +36,7 @@ export function taskDetails(snapshot: Snapshot, ref = ""): TaskDetails | null {
     ...taskRow(snapshot, task),
     phase: isTerminal(state) ? "exited" : state >= TaskState.STARTING ? "running" : "waiting",
     acceptsExec: state === TaskState.RUNNING,
-    message: status.message === taskStateName(state) ? "" : status.message,
+    message: state >= TaskState.RUNNING || status.message === taskStateName(state) ? "" : status.message,
     desiredState: capitalize(taskStateName(task.desiredState)),
     stack: task.serviceLabels[STACK_LABEL] ?? "",
     command: commandText([...spec.container.command, ...spec.container.args]),

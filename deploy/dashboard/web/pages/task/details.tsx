@@ -73,7 +73,7 @@ function TaskProperties({ task }: { readonly task: TaskDetails }): VNode {
         ["State", state],
         ["Message", task.message],
         ["Desired state", task.desiredState],
-        ["Exit", task.exit],
+        ["Result", task.exit],
         ["Service", link("services", task.service)],
         ["Stack", link("stacks", task.stack)],
         ["Node", link("nodes", task.nodeId, task.node)],

@@ -47,7 +47,10 @@ export function startExec(terminal: Terminal, options: ExecOptions, onEvent: (ev
   };
   /** Each character of `bytes` is one byte. */
   const type = (bytes: string): void => {
-    if ((pendingBytes += bytes.length) > PENDING_BYTES_MAX) return finish({ type: "error", error: TOO_MUCH });
+    if ((pendingBytes += bytes.length) > PENDING_BYTES_MAX) {
+      finish({ type: "error", error: TOO_MUCH });
+      return;
+    }
     const all = (pending.pop() ?? "") + bytes;
     for (let at = 0; at < all.length; at += INPUT_CHUNK_BYTES) pending.push(all.slice(at, at + INPUT_CHUNK_BYTES));
     flush();

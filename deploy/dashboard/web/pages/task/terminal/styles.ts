@@ -11,7 +11,11 @@ export function redirectStyles(): () => void {
     const sheet = new CSSStyleSheet();
     sheets.add(sheet);
     document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
-    return Object.defineProperty(create("template"), "textContent", { set: (css: string) => sheet.replaceSync(css) });
+    return Object.defineProperty(create("template"), "textContent", {
+      set(css: string) {
+        sheet.replaceSync(css);
+      },
+    });
   };
   const createElement = (tag: string): HTMLElement => {
     if (tag === "style") return createStyle();

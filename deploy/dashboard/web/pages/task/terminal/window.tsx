@@ -75,7 +75,6 @@ export function TerminalWindow({ onClose, options }: TerminalWindowProps): VNode
             </button>
           </div>
         </header>
-        <div ref={host} class="task-screen" />
         <div class="actions task-keys">
           {Object.entries(KEYS).map(([name, data]) => (
             <button key={name} type="button" class="small" disabled={!isOpen} onClick={() => press(data)}>
@@ -83,6 +82,7 @@ export function TerminalWindow({ onClose, options }: TerminalWindowProps): VNode
             </button>
           ))}
         </div>
+        <div ref={host} class="task-screen" />
       </section>
     </>
   );
