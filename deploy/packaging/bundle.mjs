@@ -1,12 +1,12 @@
 // Builds dist/: the daemon and its workers as ES modules with shared chunks, the CLI as one script with a V8 code
-// cache, the native binaries, koffi, the demo image and the third-party licenses. Bundled packages are devDependencies,
-// because an installation does not need them.
+// cache, the dashboard's page, the native binaries, koffi, the demo image and the third-party licenses. Bundled packages
+// are devDependencies, because an installation does not need them.
 
 import { execFileSync } from "node:child_process";
 import { rmSync, renameSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { bundleDashboard } from "./dashboard.ts";
+import { DASHBOARD_DIR, bundleDashboard } from "./dashboard.ts";
 import { ROOT, addTargetFiles, hostTarget } from "./target.ts";
 
 const STAGING = join(ROOT, "dist.new");
@@ -98,7 +98,8 @@ await build({
   lineLimit: 200,
 });
 compileCommand();
-await bundleDashboard(join(STAGING, "dashboard"));
+// The list of licenses is derived from the source maps.
+await bundleDashboard(join(STAGING, DASHBOARD_DIR), { hasSourceMaps: true });
 await addTargetFiles(STAGING, hostTarget());
 // Swaps by renaming, so that a CLI that starts meanwhile never sees a partial bundle. dist/ is missing only between the
 // two renames.

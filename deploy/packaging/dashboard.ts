@@ -6,8 +6,14 @@ import { build } from "esbuild";
 
 const WEB = join(import.meta.dirname, "../dashboard/web");
 
-/** Replaces the directory `out`. Returns the paths of all inputs. */
-export async function bundleDashboard(out: string): Promise<readonly string[]> {
+/** The page's directory, next to the bundle that serves it. */
+export const DASHBOARD_DIR = "dashboard";
+
+/** Replaces the directory `out`. Returns the paths of all inputs. Source maps are never served. */
+export async function bundleDashboard(
+  out: string,
+  { hasSourceMaps = false }: { readonly hasSourceMaps?: boolean } = {},
+): Promise<readonly string[]> {
   rmSync(out, { recursive: true, force: true });
   const { metafile } = await build({
     absWorkingDir: WEB,
@@ -20,6 +26,8 @@ export async function bundleDashboard(out: string): Promise<readonly string[]> {
     format: "esm",
     target: "es2023",
     minify: true,
+    sourcemap: hasSourceMaps && "external",
+    sourcesContent: false,
     legalComments: "none",
     metafile: true,
     logLevel: "warning",

@@ -3,12 +3,13 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../support/packaged-dashboard.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
 const PACK_MS_MAX = 280_000;
@@ -54,6 +55,17 @@ test("install.sh installs, reinstalls, and removes everything except the daemon'
     stdout,
     /is installed[^]*\ntsswarm version .*\ntsswarmd version .*\n[^]*is installed[^]*was removed[^]*not installed.*\ntsswarm\n$/,
   );
+});
+
+test("both packages have the dashboard's page, its server for managers, and its licenses", async () => {
+  const deb = join(folder, "deb");
+  await must(["sh", "-c", 'dpkg-deb --extract "$0"/tsswarm_*.deb "$1"', folder, deb]);
+  for (const prefix of [join(archive.replace(/\.tar\.gz$/, ""), "files/usr/local"), join(deb, "usr")]) {
+    await checkServesPage([join(prefix, "bin/tsswarm")], { env: { PATH: "/usr/bin:/bin" } });
+    assert.ok(existsSync(join(prefix, "lib/tsswarm/dist/dashboard-server.js")));
+    const licenses = readFileSync(join(prefix, "lib/tsswarm/THIRD-PARTY-LICENSES"), "utf8");
+    for (const name of DASHBOARD_PACKAGES) assert.ok(licenses.includes(`\n${name} `), name);
+  }
 });
 
 test("the archive can replace the Debian package, and a purge leaves the archive's files alone", async () => {

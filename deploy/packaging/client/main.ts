@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { VERSION } from "../../version.ts";
+import { DASHBOARD_DIR, bundleDashboard } from "../dashboard.ts";
 import { LICENSES_FILE_NAME, licensesOfSources } from "../package/licenses.ts";
 import { ROOT } from "../target.ts";
 import { bundleClient } from "./bundle.ts";
@@ -30,7 +31,8 @@ async function writePackage(dir: string, work: string): Promise<void> {
   const sources = [API, ...messages].map((module) => JSON.stringify(join(ROOT, `${module}.ts`)));
   writeFileSync(index, sources.map((path) => `export * from ${path};\n`).join(""));
   const inputs = await bundleClient({ root: ROOT, index, out: join(dir, "lib") });
-  writeFileSync(join(dir, LICENSES_FILE_NAME), licensesOfSources(inputs));
+  const pageInputs = await bundleDashboard(join(dir, "lib", DASHBOARD_DIR));
+  writeFileSync(join(dir, LICENSES_FILE_NAME), licensesOfSources([...inputs, ...pageInputs]));
   writeFileSync(join(dir, "package.json"), `${JSON.stringify(MANIFEST, undefined, 2)}\n`);
   copyFileSync(join(ROOT, "LICENSE"), join(dir, "LICENSE"));
   copyFileSync(join(import.meta.dirname, "package-readme.md"), join(dir, "README.md"));

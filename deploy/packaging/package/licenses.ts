@@ -4,6 +4,7 @@
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { DASHBOARD_DIR } from "../dashboard.ts";
 import { type LicenseNotice, formatLicenses } from "../demo-image/debian-licenses.ts";
 
 /** The paths in source maps are relative to this directory, also in a copy of the bundle. */
@@ -15,8 +16,9 @@ export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 
 /** Returns the licenses of everything in the bundle at `dist`. `debian` covers its static binaries. */
 export function licensesOfBundle(dist: string, debian: readonly LicenseNotice[]): string {
+  const sources = [".", DASHBOARD_DIR].flatMap((dir) => sourcesOf({ dist, dir }));
   return formatAll([
-    ...bundledPackages(sourcesOf(dist)).map(({ dir, files }) => readLicense(dir, files)),
+    ...bundledPackages(sources).map(({ dir, files }) => readLicense(dir, files)),
     ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir, [])),
     ...debian,
   ]);
@@ -43,13 +45,14 @@ interface BundledPackage {
   readonly files: readonly string[];
 }
 
-/** Reads the source maps. */
-function sourcesOf(dist: string): readonly string[] {
-  const maps = readdirSync(dist).filter((name) => name.endsWith(".map"));
+/** Reads the source maps in one directory of the bundle. */
+function sourcesOf({ dir, dist }: Readonly<Record<"dir" | "dist", string>>): readonly string[] {
+  const maps = readdirSync(join(dist, dir)).filter((name) => name.endsWith(".map"));
   const sources = maps.flatMap(
-    (name) => (JSON.parse(readFileSync(join(dist, name), "utf8")) as { readonly sources: readonly string[] }).sources,
+    (name) =>
+      (JSON.parse(readFileSync(join(dist, dir, name), "utf8")) as { readonly sources: readonly string[] }).sources,
   );
-  return sources.map((source) => join(BUILT_IN, source));
+  return sources.map((source) => join(BUILT_IN, dir, source));
 }
 
 function bundledPackages(sources: readonly string[]): readonly BundledPackage[] {

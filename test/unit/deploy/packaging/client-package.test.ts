@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -15,6 +15,7 @@ import { ControlService } from "../../../../proto/gen/control.ts";
 import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
 import { ACCESS } from "../../../../manager/rpc/access.ts";
 import { set } from "../../../support/network-control.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/packaged-dashboard.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
@@ -80,7 +81,7 @@ after(async () => {
   fs.rmSync(dir, { recursive: true, force: true });
 });
 
-test("the package has only scripts, types and licenses, and needs nothing at installation", () => {
+test("the package has only scripts, types, the dashboard's page and licenses, and needs nothing at installation", () => {
   const read = (name: string): string => fs.readFileSync(join(installed, name), "utf8");
   const keys = Object.keys(JSON.parse(read("package.json")) as object);
   assert.deepEqual(
@@ -88,11 +89,14 @@ test("the package has only scripts, types and licenses, and needs nothing at ins
     [],
   );
   const entries = fs.readdirSync(installed, { recursive: true, withFileTypes: true });
-  const others = entries.filter((each) => each.isFile() && !/\.(c?js|d\.ts)$/.test(each.name)).map(({ name }) => name);
+  const files = entries
+    .filter((each) => each.isFile())
+    .map(({ name, parentPath }) => relative(installed, join(parentPath, name)));
+  const others = files.filter((path) => !/\.(c?js|d\.ts)$|^lib\/dashboard\/[\w-]+\.(html|css|svg)$/.test(path));
   assert.deepEqual(others.sort(), ["LICENSE", "README.md", "THIRD-PARTY-LICENSES", "package.json"]);
-  for (const name of ["@grpc/grpc-js", "@bufbuild/protobuf", "commander", "yaml"])
+  for (const name of ["@grpc/grpc-js", "@bufbuild/protobuf", "commander", "yaml", ...DASHBOARD_PACKAGES])
     assert.match(read("THIRD-PARTY-LICENSES"), new RegExp(`^${name} \\d`, "m"));
-  for (const name of fs.readdirSync(join(installed, "lib"))) assert.doesNotMatch(read(`lib/${name}`), /koffi/);
+  for (const path of files.filter((each) => each.startsWith("lib/"))) assert.doesNotMatch(read(path), /koffi/);
 });
 
 test("the command works without root, and keeps contexts in the user's home", async () => {
@@ -100,6 +104,14 @@ test("the command works without root, and keeps contexts in the user's home", as
   await tsswarm(`context create here --docker host=unix://${socket}`);
   assert.equal(await tsswarm("--context here secret ls -q"), "");
   assert.ok(fs.existsSync(join(home, ".config/tsswarm/contexts/here.json")));
+});
+
+test("the dashboard finds its page", async () => {
+  await checkServesPage([join(dir, "node_modules/.bin/tsswarm")], {
+    ...NOBODY,
+    cwd: home,
+    env: { HOME: home, PATH: bin },
+  });
 });
 
 test("--env-file is read by tsswarm and not by Node", async () => {
@@ -110,7 +122,7 @@ test("--env-file is read by tsswarm and not by Node", async () => {
 
 test("commands that need a node say so", async () => {
   const env = { TSSWARM_HOST: `unix://${dir}/absent.sock` };
-  for (const line of ["lab up --managers 1", "doctor", "image load --demo"])
+  for (const line of ["lab up --managers 1", "doctor", "image load --demo", "dashboard --lab lab"])
     await assert.rejects(tsswarm(line, env), /needs the full tsswarm package/);
   await assert.rejects(tsswarm("secret ls", env), /Select a cluster with --host or --context/);
 });

@@ -8,6 +8,7 @@ import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { VERSION } from "../../../../deploy/version.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/packaged-dashboard.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const NODE = `node-linux-${process.arch}`;
@@ -57,7 +58,7 @@ test("the package has the programs, the launchers, the demo image, the unit and 
     assert.equal((modes.get(path) ?? 0) & 0o111, 0o111, `${path} is missing or cannot be run`);
   const workers = ["network", "layer"].map((name) => `dist/${name}-worker.js`);
   const units = ["deploy/tsswarmd.service", "deploy/tsswarm-shutdown.service"];
-  const others = ["dist/demo-image.tar", ...units, "LICENSE", "README.md", TERMS];
+  const others = ["dist/demo-image.tar", "dist/dashboard-server.js", ...units, "LICENSE", "README.md", TERMS];
   for (const path of [...workers, ...others]) assert.ok(modes.has(path), `${path} is missing`);
   assert.deepEqual(
     [...modes.keys()].filter((path) => /\.ts$|^(test|native|manager|agent|proto|node_modules)\//.test(path)),
@@ -77,7 +78,8 @@ test("the package and the demo image have the third-party licences, and the loca
       /apt-get source busybox=\d/,
     ])
       assert.match(text, part);
-  for (const name of ["@grpc/grpc-js", "koffi", "commander"]) assert.ok(terms.includes(`\n${name} `), name);
+  for (const name of ["@grpc/grpc-js", "koffi", "commander", ...DASHBOARD_PACKAGES])
+    assert.ok(terms.includes(`\n${name} `), name);
 });
 
 test("the package depends on the pinned Node and on nothing else", () => {
@@ -100,6 +102,10 @@ test("the installed programs run under the bundled Node, whether or not npm link
   // The only package outside the bundle, because it has native code.
   const load = `process.stdout.write(require(${JSON.stringify(installed("tsswarm/dist/node_modules/koffi"))}).version)`;
   assert.match(run(installed(NODE, "bin/node"), ["-e", load]), /^\d+\./);
+});
+
+test("the dashboard finds its page", async () => {
+  await checkServesPage([installed(".bin/tsswarm")], { env: { PATH: "/usr/bin:/bin" } });
 });
 
 test("missing binaries, or those for another architecture, are rejected with a fix", () => {
