@@ -45,7 +45,9 @@ export class Sessions {
 
   /** Returns the link's token. */
   createLink(access: Access): string {
-    const account = this.#accounts.get(access) ?? this.#addAccount(access);
+    const known = this.#accounts.get(access);
+    // An account also ends when the daemon rejects its credential, which the user may have replaced since.
+    const account = known === undefined || known.signal.aborted ? this.#addAccount(access) : known;
     for (const [id, link] of this.#links) if (link.expiresAtMs <= this.#clock.now()) this.#links.delete(id);
     const own = [...this.#links].filter(([, link]) => link.account === account);
     for (const [id] of own.slice(0, 1 - SESSION_LIMITS.linksPerUser)) this.#links.delete(id);

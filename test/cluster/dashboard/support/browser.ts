@@ -16,6 +16,8 @@ export const PHONE = { width: 390, height: 844 } as const;
 export interface RunningDashboard {
   readonly link: string;
   readonly stop: () => void;
+  /** Waits until the process has exited. */
+  readonly kill: (signal: NodeJS.Signals) => Promise<unknown>;
 }
 
 /** Runs a command such as ["dashboard", "--lab", name] until the test file ends, and waits for its sign-in link. */
@@ -29,9 +31,14 @@ export async function startDashboard(
   });
   const stop = (): void => void child.kill();
   after(stop);
+  const exited = new Promise((resolve) => child.once("exit", resolve));
+  const kill: RunningDashboard["kill"] = (signal) => {
+    child.kill(signal);
+    return exited;
+  };
   for await (const line of createInterface(child.stdout)) {
     const link = /http\S+#\S+/.exec(line)?.[0];
-    if (link !== undefined) return { link, stop };
+    if (link !== undefined) return { link, stop, kill };
   }
   throw new Error("tsswarm dashboard printed no link");
 }
