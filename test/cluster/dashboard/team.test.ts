@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { after, test } from "node:test";
+import { after, afterEach, test } from "node:test";
 import { connect } from "node:tls";
 import type { Page } from "playwright-core";
 import { BIN_DIR, daemonPid } from "../../../deploy/lab/process.ts";
@@ -51,6 +51,7 @@ const vera = await createTestUser(lab.control, { name: "vera", role: "viewer" })
 const ada = await createTestUser(lab.control, { name: "ada", role: "admin" });
 await lab.create("web", "--replicas", "0", "--env", `PASSWORD=${SECRET}`, DEMO);
 const browser = await launchBrowser();
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 
 function runAs(user: TestUser, nodes: readonly string[], flag: string): Promise<Ran> {
   const endpoints = nodes.map((node) => `tcp://${lab.address(node)}:2377`);
@@ -143,6 +144,43 @@ test("the audit log names the user of a denied call", async () => {
   await eventually(async () => /^m2 denied Logs dashboard$/m.exec(await lab.run(...words)) ?? undefined);
 });
 
+test("a deployer deploys and opens a terminal as themselves, until they lose the role", async () => {
+  const page = await signIn(
+    await createTestUser(lab.control, { name: "dora", role: "deployer", stacks: ["shop"] }),
+    "m2",
+  );
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const review = async (stack: string) => {
+    await page.goto(`/deploy?stack=${stack}`);
+    const deploy = "{ update_config: { monitor: 100ms } }";
+    await page.getByLabel("Stack file").fill(`services: { api: { image: "${DEMO}", deploy: ${deploy} } }`);
+    await click("Review");
+  };
+  await review("other");
+  await page.getByText("Permission denied").first().waitFor();
+  await review("shop");
+  await click("Deploy");
+  await page.getByText("Finished", { exact: true }).waitFor();
+  const [task] = await lab.untilRunning("shop_api", 1);
+  await page.goto(`/tasks/${task?.id}/terminal`);
+  await click("Connect");
+  await page
+    .locator(".xterm-rows")
+    .getByText(/\/ [#$]/)
+    .waitFor();
+  const audit = await lab.run("audit", "--filter", "user=dora", "--format", "{{.Action}} {{.Target}} {{.Address}}");
+  assert.match(audit, /^exec .*shop_api.* dashboard$/m);
+
+  await lab.run("user", "update", "--role", "viewer", "--stack-rm", "shop", "dora");
+  await page.getByText("viewer", { exact: true }).waitFor();
+  await click("Reconnect");
+  await page
+    .getByText(/permission denied/i)
+    .first()
+    .waitFor();
+  await lab.run("stack", "rm", "shop");
+});
+
 test("a link works once", async () => {
   const link = await linkFor(vera, "m2");
   await openPage(browser, link, UNVERIFIED);
@@ -161,21 +199,31 @@ test("removing a user signs their page out, and only theirs", async () => {
   await other.getByRole("link", { name: "web", exact: true }).waitFor();
 });
 
+test("a page is signed out when its credential expires", async () => {
+  const page = await signIn(await createTestUser(lab.control, { name: "rita", role: "viewer" }), "m2");
+  await lab.run("user", "rotate", "--grace", "1s", "rita");
+  await page.getByText("The credential of user rita has expired").waitFor();
+});
+
 test("a server that is killed is replaced", async () => {
   const [daemon, pid] = [daemonPid(lab.lab, "m2"), await serverPid("m2")];
   assert.ok(pid !== undefined);
   process.kill(pid, "SIGKILL");
+  await eventually(async () => ((await serverPid("m2")) ?? pid) !== pid || undefined);
   await signIn(vera, "m2");
-  assert.notEqual(await serverPid("m2"), pid);
   assert.equal(daemonPid(lab.lab, "m2"), daemon);
 });
 
-test("`tsswarm dashboard` serves a user's context on loopback", async () => {
-  const context = { ...vera.file, endpoints: [`tcp://127.0.0.1:${toClusterPort.port}`] };
+test("`tsswarm dashboard` serves a user's context on loopback, until the user is suspended", async () => {
+  const { file } = await createTestUser(lab.control, { name: "lou", role: "viewer" });
+  const context = { ...file, endpoints: [`tcp://127.0.0.1:${toClusterPort.port}`] };
   const { link, stop } = await startDashboard(["dashboard"], { TSSWARM_CONTEXT_DATA: JSON.stringify(context) });
   const page = await openPage(browser, link);
-  await page.getByText("vera", { exact: true }).first().waitFor();
+  await page.getByText("lou", { exact: true }).first().waitFor();
   assert.ok(!(await receivedSettings(page)).includes(SECRET));
+  await lab.run("user", "update", "--suspend", "lou");
+  await page.getByRole("heading", { name: "Sign in to the dashboard" }).waitFor();
+  await page.getByText("User lou is suspended").waitFor();
   stop();
 });
 
