@@ -61,7 +61,7 @@ test("both packages have the dashboard's page, its server for managers, and its 
   const deb = join(folder, "deb");
   await must(["sh", "-c", 'dpkg-deb --extract "$0"/tsswarm_*.deb "$1"', folder, deb]);
   for (const prefix of [join(archive.replace(/\.tar\.gz$/, ""), "files/usr/local"), join(deb, "usr")]) {
-    await checkServesPage([join(prefix, "bin/tsswarm")], { env: { PATH: "/usr/bin:/bin" } });
+    await checkServesPage(join(prefix, "bin/tsswarm"), { env: { PATH: "/usr/bin:/bin" } });
     assert.ok(existsSync(join(prefix, "lib/tsswarm/dist/dashboard-server.js")));
     const licenses = readFileSync(join(prefix, "lib/tsswarm/THIRD-PARTY-LICENSES"), "utf8");
     for (const name of DASHBOARD_PACKAGES) assert.ok(licenses.includes(`\n${name} `), name);

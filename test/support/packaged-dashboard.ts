@@ -8,18 +8,20 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { linkSockets } from "../../proto/base/socket-links.ts";
 
 /** The packages that are bundled into the dashboard's page and server. */
 export const DASHBOARD_PACKAGES: readonly string[] = ["preact", "uplot", "@xterm/xterm", "@xterm/addon-fit", "ws"];
 
-/** `command` runs tsswarm. Its daemon is a stand-in that only answers the ping. */
-export async function checkServesPage(command: readonly string[], options: SpawnOptions): Promise<void> {
+/** `program` is the path of tsswarm. Its daemon is a stand-in that only answers the ping. */
+export async function checkServesPage(program: string, options: SpawnOptions): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-ping-"));
   const socket = join(dir, "daemon.sock");
   const daemon = createServer((_request, response) => response.writeHead(200, { swarm: "active/manager" }).end());
   await once(daemon.listen({ path: socket, readableAll: true, writableAll: true }), "listening");
+  linkSockets({ api: socket, rpc: join(dir, "absent.sock") });
   chmodSync(dir, 0o755);
-  const [program = "", ...args] = [...command, "--host", `unix://${socket}`, "dashboard", "--port", "0"];
+  const args = ["--host", `unix://${socket}`, "dashboard", "--port", "0"];
   const child = spawn(program, args, { ...options, stdio: "pipe", timeout: 120_000 });
   const closed = once(child, "close");
   let errors = "";

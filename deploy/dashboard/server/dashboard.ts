@@ -75,11 +75,12 @@ export async function openDashboard(
   server.on("request", (request, response) => void serveRequest({ assets, origins }, request, response));
   server.on("upgrade", (request, transport, head) => {
     const problem = upgradeProblem(origins, request);
-    if (problem !== undefined) return rejectUpgrade(transport, problem);
     const onSignIn = (): void => connections.signedIn(request.socket);
-    sockets.handleUpgrade(request, transport, head, (socket) =>
-      new PageSocket({ socket, transport, sessions, clock, script: assets.script, onSignIn }).start(),
-    );
+    if (problem !== undefined) rejectUpgrade(transport, problem);
+    else
+      sockets.handleUpgrade(request, transport, head, (socket) =>
+        new PageSocket({ socket, transport, sessions, clock, script: assets.script, onSignIn }).start(),
+      );
   });
   try {
     await once(server.listen(listen), "listening");

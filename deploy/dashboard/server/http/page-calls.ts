@@ -127,9 +127,8 @@ export class PageCalls {
 
   #queue(call: Call, value: unknown, sizeBytes: number): void {
     call.heldBytes += sizeBytes;
-    if (this.#holdsTooMuch())
-      return this.#end(call, exhausted("input arrives faster than it is read: send less at once"));
-    call.input.push({ value, sizeBytes });
+    if (this.#holdsTooMuch()) this.#end(call, exhausted("input arrives faster than it is read: send less at once"));
+    else call.input.push({ value, sizeBytes });
     call.hasInput.raise();
   }
 

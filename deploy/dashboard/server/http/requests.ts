@@ -4,7 +4,7 @@ import { type IncomingMessage, STATUS_CODES, type ServerResponse } from "node:ht
 import type { Duplex } from "node:stream";
 import { errorText } from "../../../../proto/base/errors.ts";
 import { SOCKET_PATH } from "../../api/protocol.ts";
-import { ASSETS_PATH, type Assets, type Encoding } from "./assets.ts";
+import { ASSETS_PATH, type Asset, type Assets, type Encoding } from "./assets.ts";
 import type { Origins } from "./origins.ts";
 
 export interface Problem {
@@ -44,17 +44,17 @@ const WRONG_HOST: Problem = {
 /** Never rejects. */
 export async function serveRequest(
   { assets, origins }: { readonly assets: Assets; readonly origins: Origins },
-  { headers, method, url = "" }: IncomingMessage,
+  request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const fail = ({ message, status }: Problem): void =>
     void response.writeHead(status, { ...HEADERS, "content-type": TEXT, allow: "GET, HEAD" }).end(`${message}\n`);
-  if (origins.ofHost(headers.host) === undefined) return fail(WRONG_HOST);
-  if (method !== "GET" && method !== "HEAD") return fail({ status: 405, message: "only GET and HEAD are allowed" });
-  // The page routes every other path itself.
-  const asset = url.startsWith(ASSETS_PATH) ? assets.files.get(url) : assets.page;
-  if (asset === undefined) return fail({ status: 404, message: "no such file in this version: reload the page" });
-  const encoding = chooseEncoding(headers["accept-encoding"] ?? "");
+  const asset = origins.ofHost(request.headers.host) === undefined ? WRONG_HOST : findAsset(assets, request);
+  if ("status" in asset) {
+    fail(asset);
+    return;
+  }
+  const encoding = chooseEncoding(request.headers["accept-encoding"] ?? "");
   try {
     const body = await asset.body(encoding);
     response.writeHead(200, {
@@ -69,6 +69,13 @@ export async function serveRequest(
   } catch (error) {
     fail({ status: 500, message: errorText(error) });
   }
+}
+
+function findAsset(assets: Assets, { method, url = "" }: IncomingMessage): Asset | Problem {
+  if (method !== "GET" && method !== "HEAD") return { status: 405, message: "only GET and HEAD are allowed" };
+  // The page routes every other path itself.
+  if (!url.startsWith(ASSETS_PATH)) return assets.page;
+  return assets.files.get(url) ?? { status: 404, message: "no such file in this version: reload the page" };
 }
 
 function chooseEncoding(header: string): Encoding {

@@ -66,7 +66,7 @@ export class PageSocket {
     const { socket } = this.#options;
     this.#missedHeartbeats = 0;
     if (this.#user === undefined && (this.#anonymousBytes += sizeBytes) > SOCKET_LIMITS.bytesBeforeSignIn)
-      return socket.terminate();
+      socket.terminate();
     const waitMs = this.#received.borrowMs(sizeBytes);
     if (waitMs === 0) return;
     socket.pause();
@@ -91,7 +91,8 @@ export class PageSocket {
     const result = sessions.signIn(hello);
     if (result.type !== "welcome") {
       this.#send(result);
-      return this.#close();
+      this.#close();
+      return;
     }
     const { session, token } = result;
     const output = {
@@ -114,7 +115,10 @@ export class PageSocket {
   /** Browsers answer pings without the page's script, so a throttled background tab stays connected. */
   #heartbeat(session: Session): void {
     const { sessions, socket } = this.#options;
-    if (this.#missedHeartbeats++ >= SOCKET_LIMITS.missedHeartbeats) return socket.terminate();
+    if (this.#missedHeartbeats++ >= SOCKET_LIMITS.missedHeartbeats) {
+      socket.terminate();
+      return;
+    }
     this.#after("heartbeat", HEARTBEAT_MS, () => this.#heartbeat(session));
     socket.ping();
     this.#send({ type: "heartbeat" });

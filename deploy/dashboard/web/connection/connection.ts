@@ -61,7 +61,10 @@ class Connection {
   /** Opens a new socket at once. */
   reconnect(): void {
     const { link, session } = this.#credentials;
-    if (link === undefined && session === undefined) return this.#forget("");
+    if (link === undefined && session === undefined) {
+      this.#forget("");
+      return;
+    }
     const { kind } = this.state.get();
     this.#drop({ kind: kind === "open" || kind === "disconnected" ? "disconnected" : "connecting" });
     const socket = (this.#socket = new WebSocket(location.origin.replace(/^http/, "ws") + SOCKET_PATH));
@@ -69,18 +72,18 @@ class Connection {
     socket.onclose = () => this.#lose();
     // Until the server has proved that it knows the session, the page neither sends the token nor believes a message.
     const hello = (proven: string | undefined): void => {
-      if (link === undefined && proven === undefined) return this.#forget(ENDED);
       socket.onmessage = ({ data }) => this.#receive(JSON.parse(data as string) as ServerMessage);
-      this.#send({ type: "hello", link, session: proven });
+      if (link === undefined && proven === undefined) this.#forget(ENDED);
+      else this.#send({ type: "hello", link, session: proven });
     };
-    socket.onopen = async () => {
-      if (session === undefined) return hello(undefined);
-      const { proof, ...challenge } = await createChallenge(session);
+    const verify = async (token: string): Promise<void> => {
+      const { proof, ...challenge } = await createChallenge(token);
       if (this.#socket !== socket) return;
       const expected: ServerMessage = { type: "proof", proof };
-      socket.onmessage = ({ data }) => hello(data === JSON.stringify(expected) ? session : undefined);
+      socket.onmessage = ({ data }) => hello(data === JSON.stringify(expected) ? token : undefined);
       this.#send({ type: "challenge", ...challenge });
     };
+    socket.onopen = session === undefined ? () => hello(undefined) : () => verify(session);
   }
 
   /** While disconnected, this only removes the token from the browser. */

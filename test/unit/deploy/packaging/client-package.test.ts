@@ -107,7 +107,7 @@ test("the command works without root, and keeps contexts in the user's home", as
 });
 
 test("the dashboard finds its page", async () => {
-  await checkServesPage([join(dir, "node_modules/.bin/tsswarm")], {
+  await checkServesPage(join(dir, "node_modules/.bin/tsswarm"), {
     ...NOBODY,
     cwd: home,
     env: { HOME: home, PATH: bin },

@@ -105,7 +105,7 @@ test("the installed programs run under the bundled Node, whether or not npm link
 });
 
 test("the dashboard finds its page", async () => {
-  await checkServesPage([installed(".bin/tsswarm")], { env: { PATH: "/usr/bin:/bin" } });
+  await checkServesPage(installed(".bin/tsswarm"), { env: { PATH: "/usr/bin:/bin" } });
 });
 
 test("missing binaries, or those for another architecture, are rejected with a fix", () => {

@@ -111,6 +111,6 @@ test("too many connections close the oldest that has not signed in, from the sam
   add("b");
   for (let count = 0; count <= ANONYMOUS_LIMITS.perAddress; count++) add("a");
   assert.deepEqual(closed(), [2]);
-  for (let count = ANONYMOUS_LIMITS.perAddress; count < ANONYMOUS_LIMITS.total; count++) add(String(count));
+  for (let count = 0; count < ANONYMOUS_LIMITS.total - ANONYMOUS_LIMITS.perAddress; count++) add(String(count));
   assert.deepEqual(closed(), [1, 2]);
 });
