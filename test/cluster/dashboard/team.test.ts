@@ -173,11 +173,10 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
 
   await lab.run("user", "update", "--role", "viewer", "--stack-rm", "shop", "dora");
   await page.getByText("viewer", { exact: true }).waitFor();
-  await click("Reconnect");
-  await page
-    .getByText(/permission denied/i)
-    .first()
-    .waitFor();
+  // The page discards what it showed with the old role, including the terminal.
+  await page.getByText("Run a command in shop_api.1").waitFor();
+  await click("Connect");
+  await page.getByText(/may not call exec/i).waitFor();
   await lab.run("stack", "rm", "shop");
 });
 
