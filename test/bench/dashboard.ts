@@ -121,11 +121,15 @@ async function openOverview(
   const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
   const child = spawn(`${BIN_DIR}/tsswarm`, ["dashboard", "--port", "0"], { env });
   const page = await browser.newPage({ viewport: { width: 1360, height: 850 } });
-  const usable = async (): Promise<number> => {
-    await page.waitForFunction(`document.querySelectorAll(".overview-node .overview-tiles").length === ${NODES - 1}`);
-    return page.evaluate(
-      "new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))",
-    );
+  const usable = (): Promise<number> => {
+    const painted = page.evaluate<number>(`(async () => {
+      const frame = () => new Promise(requestAnimationFrame);
+      while (document.querySelectorAll(".overview-node .overview-tiles").length < ${NODES - 1}) await frame();
+      await frame();
+      await new Promise((painted) => setTimeout(painted));
+      return performance.now();
+    })()`);
+    return abortable(painted, signal);
   };
   try {
     const [link] = (await once(createInterface(child.stdout), "line", { signal })) as [string];

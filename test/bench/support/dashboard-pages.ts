@@ -24,7 +24,7 @@ async function openPage(context: unknown): Promise<void> {
   const socket = new WebSocket(origin.replace("http", "ws") + SOCKET_PATH, { origin, rejectUnauthorized: false });
   const send = (message: PageMessage): void => socket.send(JSON.stringify(message));
   const states = new Map<number, ViewState<unknown>>();
-  const loaded = Promise.withResolvers<void>();
+  const loaded = Promise.withResolvers<undefined>();
   socket.on("open", () => send({ type: "hello", link: hash.slice(SIGN_IN_FRAGMENT.length) }));
   socket.on("close", () => fail("the socket was closed"));
   socket.on("message", (data: Buffer) => {
@@ -33,7 +33,7 @@ async function openPage(context: unknown): Promise<void> {
     else if (message.type === "patch") {
       const state = applyPatch(states.get(message.id), message.patch) as ViewState<unknown>;
       if (state.error !== undefined) fail(state.error.message);
-      if (state.value !== undefined && states.set(message.id, state).size === VIEWS.length) loaded.resolve();
+      if (state.value !== undefined && states.set(message.id, state).size === VIEWS.length) loaded.resolve(undefined);
       send({ type: "ack", id: message.id });
     } else if (message.type !== "heartbeat") fail(data.toString());
   });

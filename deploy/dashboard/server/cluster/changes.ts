@@ -20,7 +20,9 @@ export class Changes {
     const changed = new Notifier();
     const unsubscribe = this.subscribe(changed);
     try {
-      for (let last: T | undefined; ; await changed.wait(signal)) {
+      changed.raise();
+      for (let last: T | undefined; ;) {
+        await changed.wait(signal);
         signal.throwIfAborted();
         const value = read();
         if (value !== undefined && value !== last) yield (last = value);

@@ -48,7 +48,10 @@ export class SharedView {
     while (!signal.aborted) {
       const { epoch } = this.#deps.feed;
       const failure = await scoped([signal, epoch], (until) => this.#follow(until)).catch(failureOf);
-      if (!epoch.aborted) return this.#set({ error: failure });
+      if (!epoch.aborted) {
+        this.#set({ error: failure });
+        return;
+      }
       if (this.#state !== undefined) this.#set({});
     }
   }
@@ -62,7 +65,9 @@ export class SharedView {
     let cancelTimer: (() => void) | undefined;
     signal.addEventListener("abort", () => cancelTimer?.(), { once: true });
     let loaded: readonly unknown[] | undefined;
-    for (let isFirst = true; ; await wake.wait(signal)) {
+    wake.raise();
+    for (let isFirst = true; ;) {
+      await wake.wait(signal);
       if (!this.#mayLoad()) continue;
       const inputs = this.#inputs();
       if (loaded?.length === inputs.length && loaded.every((input, at) => input === inputs[at])) continue;
