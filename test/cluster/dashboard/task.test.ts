@@ -192,7 +192,7 @@ test("logs resume after the manager restarts, without a duplicate or a gap", asy
 });
 
 test("a task that logs without pause is sampled, and scrolling up pauses the list", async () => {
-  await lab.create("flood", ...QUICK, DEMO, "sh", "-c", "while :; do seq 20000; sleep 0.2; done");
+  await lab.create("flood", ...QUICK, DEMO, "sh", "-c", "while :; do seq 5000; sleep 0.2; done");
   const [task] = await lab.untilRunning("flood", 1);
   await page.goto(`/tasks/${task?.id}/logs`);
   await line(/skipped lines of flood/)
