@@ -241,12 +241,14 @@ test("a viewer is denied an action", async () => {
   await viewer.close();
 });
 
-test("the outcome is unknown if the connection is lost during an action", async () => {
+test("the outcome is unknown if the dashboard stops during an action", async () => {
   await lab.run("service", "update", "-d", "--update-delay", "1h", "web");
   await page.goto("/services/web");
   await button(page, "Restart").click();
   await button(dialog, "Restart").click();
   await dialog.getByText("Accepted, in progress").waitFor();
   dashboard.stop();
+  await page.getByText("Sign in to the dashboard").waitFor();
   await dialog.getByText("The outcome is unknown").waitFor();
+  assert.doesNotMatch(await dialog.innerText(), /tsswarm service/);
 });

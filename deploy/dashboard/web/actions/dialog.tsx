@@ -34,7 +34,7 @@ export function openDialog(request: DialogRequest): void {
 function Dialog({ onClosed, request }: { readonly request: DialogRequest; readonly onClosed: () => void }): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
   const control = useAction();
-  const { stage } = control.state;
+  const { result, stage } = control.state;
   const close = (): void => dialog.current?.close();
   useLayoutEffect(() => {
     dialog.current?.showModal();
@@ -43,9 +43,12 @@ function Dialog({ onClosed, request }: { readonly request: DialogRequest; readon
   const { pathname } = useUrl();
   const hasLeft = useRef(pathname).current !== pathname;
   const isSignedOut = useStore(connection.state).kind === "signed-out";
+  // A user who is signed out during a run must still learn that its outcome is unknown, but sees no more of its data.
+  const isUnresolved = stage === "sending" || stage === "accepted" || result?.kind === "unknown";
   useEffect(() => {
-    if (hasLeft || isSignedOut) close();
-  }, [hasLeft, isSignedOut]);
+    if (hasLeft || (isSignedOut && !isUnresolved)) close();
+  }, [hasLeft, isSignedOut, isUnresolved]);
+  const shown = isSignedOut ? { ...control, state: { stage, ...(result && { result }) } } : control;
   const leave = (
     <button type="button" disabled={stage === "sending"} onClick={close}>
       {stage === "accepted" || stage === "ended" ? "Close" : "Cancel"}
@@ -62,7 +65,7 @@ function Dialog({ onClosed, request }: { readonly request: DialogRequest; readon
       <h2>{request.title}</h2>
       {"Form" in request && <Editor {...request} isShown={stage === "editing"} leave={leave} onSubmit={control.plan} />}
       {stage !== "editing" && (
-        <Review control={control} confirm={request.confirm} hasForm={"Form" in request}>
+        <Review control={shown} confirm={request.confirm} hasForm={"Form" in request}>
           {leave}
         </Review>
       )}
