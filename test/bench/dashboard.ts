@@ -1,6 +1,7 @@
 // The dashboard with 100 nodes and 5,000 tasks: the time until Chromium shows the overview, the size of the first page,
-// and what 20 open pages cost a manager that also serves them. All nodes but the manager are simulated. The writes are
-// updates of 100 services, 16 at a time, and the rates with and without pages alternate.
+// and what 20 open pages cost a manager that also serves them. Each page has its own user, so they share nothing. All
+// nodes but the manager are simulated. The writes are updates of 100 services, 16 at a time, and the rates with and
+// without pages alternate.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -26,7 +27,7 @@ const SERVICES = 100;
 const REPLICAS = 50;
 const PAGES = 20;
 const CLIENTS = 16;
-const ROUNDS = 1;
+const ROUNDS = 5;
 /** The interval at which the overview reads the nodes' stats. */
 const MEASURE_MS = 10_000;
 /** Longer than a user's watch outlasts the last page. */
@@ -153,30 +154,29 @@ async function writeRates(setup: Setup, updates: (() => Promise<void>)[]): Promi
     const { file } = await createTestUser(manager.control, { name: `user-${index}`, role: "viewer" });
     contexts.push({ ...file, endpoints: [`tcp://${address}`] });
   }
-  const cases = [
-    { name: `${PAGES} pages of one user`, users: contexts.map(() => contexts[0]), results: [] as Writes[] },
-    { name: `${PAGES} pages of ${PAGES} users`, users: contexts, results: [] as Writes[] },
-  ];
-  const without: Writes[] = [];
+  const [withPages, without]: [Writes[], Writes[]] = [[], []];
   await write(setup, updates);
   for (let round = 0; round < ROUNDS; round += 1) {
     if (round > 0) await sleep(CLOSE_MS, undefined, { signal });
     without.push(await write(setup, updates));
-    for (const { results, users } of cases) {
-      const pages = start(["dashboard-pages.ts"], JSON.stringify(users));
-      await once(defined(pages.stdout ?? undefined, "the output"), "data", { signal });
-      results.push(await write(setup, updates));
-      pages.kill();
-    }
+    const pages = start(["dashboard-pages.ts"], JSON.stringify(contexts));
+    await once(defined(pages.stdout ?? undefined, "the output"), "data", { signal });
+    withPages.push(await write(setup, updates));
+    pages.kill();
   }
-  return cases.flatMap(({ name, results }) => {
-    const row = (what: string, unit: string, field: keyof Writes): BenchRow => {
-      const [ours = NaN, peer = NaN] = [results, without].map((all) => rounded(median(all.map((each) => each[field]))));
-      const compared = { ours, peer, peer_name: "no pages", ratio: ratioOf({ ours, peer }) };
-      return { what: `${name}: ${what}`, unit, ...compared, runs: ROUNDS };
+  const row = (what: string, unit: string, field: keyof Writes): BenchRow => {
+    const [ours = NaN, peer = NaN] = [withPages, without].map((all) => rounded(median(all.map((each) => each[field]))));
+    return {
+      what: `${PAGES} pages: ${what}`,
+      unit,
+      ours,
+      peer,
+      peer_name: "no pages",
+      ratio: ratioOf({ ours, peer }),
+      runs: ROUNDS,
     };
-    return [row("write rate", "/s", "perSecond"), row("CPU time of the daemon and dashboard per write", "ms", "cpuMs")];
-  });
+  };
+  return [row("write rate", "/s", "perSecond"), row("CPU time of the daemon and dashboard per write", "ms", "cpuMs")];
 }
 
 type Writes = Readonly<Record<"perSecond" | "cpuMs", number>>;
