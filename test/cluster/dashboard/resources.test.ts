@@ -2,12 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Locator } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
 import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
 import { row, untilTexts } from "./support/tables.ts";
+import { openViewer } from "./support/viewer.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const VALUES = ["first-secret-value", "second-secret-value", "content-of-a-config"] as const;
@@ -32,8 +33,12 @@ await lab.create(
 const browser = await launchBrowser();
 const page = await openPage(browser, (await startDashboard(["dashboard", "--port", "0"], host)).link);
 const frames: string[] = [];
-page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(payload.toString())));
+record(page);
 await lab.untilRunning("db", 1);
+
+function record(recorded: Page): void {
+  recorded.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(payload.toString())));
+}
 
 const card = (name: string): Locator => page.getByRole("region", { name, exact: true });
 const select = (name: string): Locator => page.getByRole("combobox", { name, exact: true });
@@ -143,6 +148,30 @@ test("the time slider shows the cluster as it was, on every page", async () => {
   await page.goto("/services?at=2001-01-01T00:00:00Z");
   await card("Past time").getByText("is too long ago").waitFor();
   await checkPage(page);
+});
+
+test("a viewer sees the resources and the timeline, and the daemon's denial of the doctor", async () => {
+  const viewer = await openViewer(browser, lab);
+  record(viewer);
+  for (const [path, text] of [
+    ["/services/db/settings", "Restart policy"],
+    ["/services/db/revisions", "Differences"],
+    ["/networks/back", "of 253 in use"],
+    ["/volumes", "The data is here"],
+    ["/secrets", "/run/secrets/password"],
+    ["/timeline", "Service db created"],
+  ] as const) {
+    await viewer.goto(path);
+    await viewer.getByText(text).waitFor();
+    assert.deepEqual(await viewer.getByRole("alert").allTextContents(), [], path);
+  }
+  await viewer.getByRole("listitem").filter({ hasText: "Service late created" }).getByRole("button").first().click();
+  await untilTexts(viewer.getByRole("list", { name: "Services then" }).getByRole("link"), ["db", "late"]);
+  await viewer.getByRole("region", { name: "Changed since then" }).getByText("Service late removed").waitFor();
+  await viewer.goto("/networks");
+  await viewer.getByRole("button", { name: "Run the doctor" }).click();
+  await viewer.getByText(/may not call networkDoctor/i).waitFor();
+  await viewer.close();
 });
 
 test("no page has received the content of a secret or config", () => {

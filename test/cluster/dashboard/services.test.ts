@@ -117,7 +117,7 @@ test("a rolling update is shown task by task", async () => {
   const progress = column("Update by slot", "Progress");
   assert.deepEqual((await progress.allTextContents()).sort(), ["Up to date", "Waiting", "Waiting"]);
   const replaced = row(page, "Update by slot", "Up to date");
-  assert.match((await replaced.textContent()) ?? "", /Shutdown tsswarm\/demo:1 on m1.*Running tsswarm\/demo:2 on m1/);
+  assert.match((await replaced.textContent()) ?? "", /Shutdown tsswarm\/demo:1 on\sm1.*Running tsswarm\/demo:2 on\sm1/);
   await untilTexts(column("Tasks", "Image").getByText("outdated"), ["outdated", "outdated"]);
   await checkPage(page);
   await lab.run("service", "promote", "--detach", "shop_web");
@@ -146,6 +146,18 @@ test("revisions have their author and differences, and are marked in the charts"
   await tab("Charts").click();
   await untilTexts(card("Deploys in this range").getByRole("link"), ["#3", "#2", "#1"]);
   await checkPage(page);
+});
+
+test("a failed update shows the failed task, and then its rollback", async () => {
+  await page.goto("/services/shop_db");
+  const broken = ["--args", "sh -c 'exit 5'", "--restart-condition", "none"];
+  await lab.run("service", "update", "--detach", ...broken, "shop_db");
+  await card("Rolling update").getByText("Update paused", { exact: true }).waitFor();
+  await untilTexts(column("Update by slot", "Progress"), ["Failed"]);
+  await card("Rolling update").getByText("non-zero exit (5)").first().waitFor();
+  await checkPage(page);
+  await lab.run("service", "rollback", "--detach", "shop_db");
+  await card("Rollback").getByText("1 of 1 tasks up to date").waitFor();
 });
 
 test("a waiting task has its explanation until it runs", async () => {

@@ -88,7 +88,8 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
   const ended = new SwarmError("Unavailable", "the manager closed the event stream");
   void readBackward().catch(fail);
   if (before === "") void collect({ sinceMs: endMs - OVERLAP_MS }, live).then(() => fail(ended), fail);
-  for (let sent = new Set<string>(); ; await source.clock.sleep(BATCH_MS, source.signal)) {
+  let sent = new Set<string>();
+  for (;;) {
     await changed.wait(source.signal);
     if (state.failure !== undefined) throw state.failure.error;
     add(live);
@@ -97,6 +98,7 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
     sent = new Set(list.events.map(({ key }) => key));
     yield { events, isCut: list.isCut, warnings: [...warnings], isLoading };
     if (!isLoading && before !== "") return;
+    await source.clock.sleep(BATCH_MS, source.signal);
   }
 }
 

@@ -81,7 +81,7 @@ function Version({ error, id, image, node, status }: TaskRow): VNode {
       <Link to={pathOf("tasks", id)}>
         <span class="mono">{image}</span>
       </Link>{" "}
-      {node !== "" && <span class="muted">on {node}</span>}
+      {node !== "" && <span class="muted">on&nbsp;{node}</span>}
       {error !== "" && <div class="service-note">{error}</div>}
     </>
   );

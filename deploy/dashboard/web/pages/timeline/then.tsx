@@ -59,7 +59,9 @@ function ChangesSince({ atMs }: { readonly atMs: number }): VNode {
   const request = useRequest("changes");
   const isConnected = useIsConnected();
   const load = (): void => request.run({ since: new Date(atMs).toISOString() });
-  useEffect(() => void (isConnected && load()), [atMs, isConnected]);
+  useEffect(() => {
+    if (isConnected) load();
+  }, [atMs, isConnected]);
   const refresh = (
     <button type="button" class="small" onClick={load}>
       Refresh
