@@ -29,6 +29,7 @@ export function fakeAccess(cluster = "test", signal: AbortSignal = new AbortCont
 export function fakeAccount({ cluster, signal }: Access): AccountCalls {
   return {
     signal,
+    prefetch: () => undefined,
     async *view(_request, stop) {
       yield { value: cluster };
       if (!stop.aborted) await once(stop, "abort");

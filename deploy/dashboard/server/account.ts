@@ -65,6 +65,14 @@ export class Account {
     this.#options = options;
   }
 
+  /** Starts to read the cluster for a page that is about to open. */
+  prefetch(): void {
+    if (this.signal.aborted) return;
+    const hold = new AbortController();
+    this.#hold(hold.signal);
+    hold.abort();
+  }
+
   /** Yields the current state whenever it may have changed. A slow reader skips states. Throws the signal's reason. */
   async *view({ atMs, name, params }: ViewRequest, parent: AbortSignal): AsyncGenerator<ViewState<unknown>> {
     if (atMs !== undefined && !(Number.isSafeInteger(atMs) && atMs >= 0))

@@ -27,6 +27,8 @@ export interface ViewHandler<Params, Value> {
   readonly throttleMs?: number;
   /** Also load at this interval, for data that is not in the store. */
   readonly everyMs?: number;
+  /** For calls whose cost grows with the cluster: the interval is at least this much per node. */
+  readonly perNodeMs?: number;
   /**
    * For a view that makes calls: a change of the cluster loads it again only if one of these values is another object.
    * Objects and the results of `tasksOf` and `tasksOn` keep their identity until they change.

@@ -12,7 +12,7 @@ export const SESSION_LIFETIME_MS: number = 12 * 3_600_000;
 /** Beyond a user's limit, a link or session replaces an older one of that user. Nobody displaces another user. */
 export const SESSION_LIMITS = { linksPerUser: 16, sessionsPerUser: 16, pagesPerUser: 64, sessions: 1_024 } as const;
 
-export type AccountCalls = Pick<Account, "signal" | "stream" | "view">;
+export type AccountCalls = Pick<Account, "prefetch" | "signal" | "stream" | "view">;
 
 export interface Session {
   readonly id: string;
@@ -53,6 +53,7 @@ export class Sessions {
     for (const [id] of own.slice(0, 1 - SESSION_LIMITS.linksPerUser)) this.#links.delete(id);
     const token = newToken();
     this.#links.set(sha256(token), { account, expiresAtMs: this.#clock.now() + LINK_LIFETIME_MS });
+    account.prefetch();
     return token;
   }
 

@@ -57,11 +57,12 @@ export interface LinkProps {
 }
 
 export function Link({ to, ...props }: LinkProps): VNode {
-  const { pathname, search } = resolve(to);
+  // Parsing URLs is slow on a page with thousands of links.
+  const href = current.get().searchParams.has("at") ? resolve(to).href.slice(location.origin.length) : to;
   const follow = (event: MouseEvent): void => {
     if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
     event.preventDefault();
     navigate(to);
   };
-  return <a {...props} href={pathname + search} onClick={follow} />;
+  return <a {...props} href={href} onClick={follow} />;
 }

@@ -5,6 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { StoreCommit, StoreEvent } from "../../store/events.ts";
+import { KIND_NAMES } from "../../store/kinds.ts";
 import type { Store } from "../../store/store.ts";
 import { WAITING_MAX } from "./changes.ts";
 
@@ -26,16 +27,23 @@ export function coalescedChanges(
   { clock, delayMaxMs, store, wants }: CoalesceOptions,
   signal: AbortSignal,
 ): AsyncGenerator<Pick<StoreCommit, "events" | "version">, void, undefined> {
-  const waiting = new Map<string, StoreEvent>();
+  // Every commit passes through here for each reader, so no combined key is built.
+  const waiting = new Map(KIND_NAMES.map((kind) => [kind, new Map<string, StoreEvent>()]));
+  let count = 0;
   const notice = new Notifier();
   const all = readers.get(store) ?? new Set();
   readers.set(store, all.add(notice));
   let version = 0;
   const unsubscribe = store.subscribe((commit) => {
     ({ version } = commit);
-    for (const event of commit.events) if (wants(event)) waiting.set(`${event.kind}/${event.object.id}`, event);
-    if (waiting.size > WAITING_MAX) stop();
-    if (waiting.size > 0) notice.raise();
+    for (const event of commit.events) {
+      const ofKind = waiting.get(event.kind);
+      if (ofKind === undefined || !wants(event)) continue;
+      const before = ofKind.size;
+      count += ofKind.set(event.object.id, event).size - before;
+    }
+    if (count > WAITING_MAX) stop();
+    if (count > 0) notice.raise();
   });
   const stop = (): void => {
     unsubscribe();
@@ -48,10 +56,11 @@ export function coalescedChanges(
     try {
       for (;;) {
         await notice.wait(signal);
-        if (waiting.size > WAITING_MAX)
+        if (count > WAITING_MAX)
           throw new SwarmError("ResourceExhausted", "the watcher fell too far behind; list and watch again");
-        const events = [...waiting.values()];
-        waiting.clear();
+        const events = [...waiting.values()].flatMap((ofKind) => [...ofKind.values()]);
+        for (const ofKind of waiting.values()) ofKind.clear();
+        count = 0;
         yield { events, version };
         const pauseMs = Math.max(PAUSE_MIN_MS, events.length * all.size * PAUSE_PER_CHANGE_MS);
         await clock.sleep(Math.min(delayMaxMs, pauseMs), signal);

@@ -58,7 +58,7 @@ export class SharedView {
 
   async #follow(signal: AbortSignal): Promise<never> {
     const { budget, clock, feed } = this.#deps;
-    const { atMs, handler } = this.#spec;
+    const { handler } = this.#spec;
     const backoff = new Backoff(RETRY);
     const wake = new Notifier();
     signal.addEventListener("abort", feed.changes.subscribe(wake), { once: true });
@@ -81,7 +81,7 @@ export class SharedView {
       const isDone: boolean = await (isFirst ? load() : budget.run(load, signal));
       isFirst = this.#state?.value === undefined && !isDone;
       if (isDone) backoff.reset();
-      const dueMs = isDone ? (atMs === undefined ? handler.everyMs : undefined) : backoff.nextMs();
+      const dueMs = isDone ? this.#intervalMs() : backoff.nextMs();
       const expire = (): void => {
         loaded = undefined;
         wake.raise();
@@ -90,6 +90,12 @@ export class SharedView {
       const pauseMs = Math.min(PAUSE.maxMs, (clock.monotonicMs() - startMs) * PAUSE.perLoadMs);
       await clock.sleep(isDone ? Math.max(handler.throttleMs ?? THROTTLE_MS, pauseMs) : THROTTLE_MS, signal);
     }
+  }
+
+  #intervalMs(): number | undefined {
+    const { everyMs, perNodeMs = 0 } = this.#spec.handler;
+    if (everyMs === undefined || this.#spec.atMs !== undefined) return undefined;
+    return Math.max(everyMs, perNodeMs * (this.#deps.feed.state?.snapshot.nodes.size ?? 0));
   }
 
   /** While the watch is down, a value stays as it is. */

@@ -15,7 +15,7 @@ const PROBE_MS = 2_000;
 /** Longer than a manager waits for a leader. */
 const IDLE_MS = 5_000;
 /** The leader delays changes this long only if there are many, and many users. */
-const COALESCE_MS = 5_000;
+const COALESCE_MS = 10_000;
 
 export interface WatchOptions {
   readonly client: DaemonClient;

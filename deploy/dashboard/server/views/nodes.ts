@@ -22,6 +22,8 @@ export const NODE_VIEWS: ViewHandlers<NodeViews> = {
   nodeHealth: {
     throttleMs: 3_000,
     everyMs: 3_000,
+    perNodeMs: 150,
+    dependsOn: ({ nodes }) => [...nodes.values()],
     load: async ({ control, signal }) => nodeHealth(await collectPages(control.listNodes({ filters: [] }, { signal }))),
   },
   nodeVolumes: {

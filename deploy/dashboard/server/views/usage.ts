@@ -22,6 +22,8 @@ export const USAGE_VIEWS: ViewHandlers<UsageViews> = {
   clusterUsage: {
     throttleMs: 10_000,
     everyMs: 10_000,
+    perNodeMs: 300,
+    dependsOn: ({ nodes }) => [nodes.size],
     load: async (context, { at = "" }) => {
       const { nodes } = await statsOf(context, { range: at === "" ? undefined : rangeOf({ at }, context.nowMs) });
       return {

@@ -11,7 +11,7 @@ import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.t
 import { watch } from "../../../../manager/control/streams/watch.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { WatchRequest } from "../../../../proto/gen/control.ts";
-import { addTask, memoryStore } from "../../../support/cluster-state.ts";
+import { addNode, addTask, memoryStore } from "../../../support/cluster-state.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
 
 async function setUp(t: TestContext) {
@@ -35,7 +35,12 @@ async function setUp(t: TestContext) {
   };
   const account = new Account(
     { cluster: "test", connect: () => client as unknown as DaemonClient, env: undefined, signal: t.signal },
-    { clock, budget: new Budget(clock), views: { tasks: { load } }, streams: {} },
+    {
+      clock,
+      budget: new Budget(clock),
+      views: { tasks: { load }, polled: { load, everyMs: 1_000, perNodeMs: 500, dependsOn: () => [] } },
+      streams: {},
+    },
   );
   const open = <T>(name: string) => {
     const page = { states: [] as ViewState<T>[], stop: new AbortController(), ended: "" };
@@ -104,4 +109,27 @@ test("a user whom the daemon rejects is signed out with its reason", async (t) =
   await pass(2_000);
   assert.equal(account.signal.reason, daemon.error);
   assert.match(page.ended, /the credential was revoked/);
+});
+
+test("a prefetch starts the watch that a page then uses, and ends it if no page opens", async (t) => {
+  const { account, daemon, open, pass } = await setUp(t);
+  const aborted = () => [...daemon.watches].map((signal) => signal.aborted);
+  account.prefetch();
+  await pass(10_000);
+  assert.deepEqual(aborted(), [true]);
+  account.prefetch();
+  await pass(5_000);
+  open("tasks");
+  await pass(20_000);
+  assert.deepEqual(aborted(), [true, false]);
+});
+
+test("a view that polls every node does so less often in a larger cluster", async (t) => {
+  const { daemon, open, pass, store } = await setUp(t);
+  open("polled");
+  await pass(10_500);
+  assert.equal(daemon.loads, 11);
+  for (let index = 0; index < 10; index += 1) await addNode(store, `n${index}`);
+  await pass(10_000);
+  assert.equal(daemon.loads, 13);
 });
