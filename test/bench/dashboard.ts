@@ -1,99 +1,42 @@
 // The dashboard with 100 nodes and 5,000 tasks: the time until Chromium shows the overview, the size of the first page,
-// and what 20 open pages cost a manager that also serves them. Each page has its own user, so they share nothing. All
-// nodes but the manager are simulated. The writes are updates of 100 services, 16 at a time, and the rates with and
-// without pages alternate.
+// and what 20 open pages cost a manager that also serves them. Each page has its own user, so they share nothing.
+// A machine's speed varies more than that cost, so two identical clusters take writes at the same time, and take turns
+// at having the pages. The writes are updates of 100 services, 16 at a time.
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Browser, chromium } from "playwright-core";
-import { labNodePaths, nodeOf } from "../../deploy/lab/lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
-import { abortable, childSignal } from "../../proto/base/abort.ts";
+import { abortable } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
-import { ServiceSpec } from "../../proto/gen/specs.ts";
-import { TaskState } from "../../proto/model/task/state.ts";
-import { createTestUser } from "../support/users.ts";
 import type { Bench } from "./main.ts";
-import { BenchLab } from "./support/bench-lab.ts";
-import { type ManagerEnd, ManagerGroup } from "./support/manager-group.ts";
+import { type DashboardCluster, NODES, USERS, withDashboardCluster } from "./support/dashboard-cluster.ts";
 import type { BenchRow } from "./support/row.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
 
-const NODES = 100;
-const SERVICES = 100;
-const REPLICAS = 50;
-const PAGES = 20;
 const CLIENTS = 16;
-const ROUNDS = 5;
-/** The interval at which the overview reads the nodes' stats. */
-const MEASURE_MS = 10_000;
+const ROUNDS = 6;
+/** The interval at which the overview reads the stats of this many nodes. */
+const MEASURE_MS = 30_000;
 /** Longer than a user's watch outlasts the last page. */
 const CLOSE_MS = 11_000;
 const MS_PER_TICK = 10;
-const DAEMON_FLAGS = { m1: ["--dashboard-addr", "0.0.0.0", "--dashboard-url", "https://127.0.0.1:7443"] };
 
-interface Setup {
-  readonly lab: BenchLab;
-  readonly manager: ManagerEnd;
-  readonly address: string;
-  /** Starts a support program in the manager's network. The benchmark fails if it exits before it is killed. */
-  readonly start: (words: readonly string[], input: string) => ChildProcess;
-  readonly signal: AbortSignal;
-}
-
-export const bench: Bench = (parent) =>
-  BenchLab.with(
-    { name: "dash", workers: 0, daemonFlags: DAEMON_FLAGS },
-    async (lab) => {
-      const run = childSignal(parent);
-      const { signal } = run;
-      const group = new ManagerGroup(lab);
-      const netns = `--net=/run/netns/${labNodePaths(lab.lab.name, "m1").netns}`;
-      const start: Setup["start"] = ([file = "", ...words], input) => {
-        const command = [netns, process.execPath, `${import.meta.dirname}/support/${file}`, ...words];
-        const child = spawn("nsenter", command, { signal, stdio: ["pipe", "pipe", "inherit"] });
-        child.on("error", (error) => run.abort(error));
-        child.on("exit", () => child.killed || run.abort(new Error(`${file} has exited`)));
-        child.stdin.end(input);
-        return child;
-      };
-      try {
-        const address = `${nodeOf(lab.lab, "m1").address}:2377`;
-        const setup = { lab, manager: await group.leading(signal), address, start, signal };
-        await abortable(populate(setup), signal);
-        const updates = await Promise.all(Array.from({ length: SERVICES }, () => group.updater(setup.manager, signal)));
-        return [...(await firstPage(setup)), ...(await writeRates(setup, updates))];
-      } finally {
-        run.abort();
-        group.close();
-      }
-    },
-    parent,
+export const bench: Bench = (signal) =>
+  withDashboardCluster(
+    "dash1",
+    async (first) => [
+      ...(await firstPage(first)),
+      ...(await withDashboardCluster("dash2", (second) => writeRates(first, second), first.signal)),
+    ],
+    signal,
   );
 
-async function populate({ address, lab, manager: { control }, signal, start }: Setup): Promise<void> {
-  const { rootCa } = await control.getCluster({}, { signal });
-  start(["simulated-nodes.ts", address, `${NODES - 1}`], rootCa?.joinTokenWorker ?? "");
-  await lab.until(
-    (view) => view.nodes().filter((node) => node.description.hostname !== "").length === NODES || undefined,
-  );
-  const names = Array.from({ length: SERVICES }, (_, index) => `web-${index}`);
-  const task = { container: { image: "tsswarm/demo:1" }, placement: { constraints: ["node.role==worker"] } };
-  for (const name of names) {
-    const spec = ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas: REPLICAS } }, task });
-    await control.createService({ spec }, { signal });
-  }
-  await lab.until((view) => {
-    const isRunning = (name: string): boolean =>
-      view.tasks(name).filter(({ status }) => status.state === TaskState.RUNNING).length === REPLICAS;
-    return names.every(isRunning) || undefined;
-  });
-}
-
-async function firstPage(setup: Setup): Promise<readonly BenchRow[]> {
+async function firstPage(setup: DashboardCluster): Promise<readonly BenchRow[]> {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-proxy-server"] });
   const rounds: Awaited<ReturnType<typeof openOverview>>[] = [];
   try {
@@ -116,7 +59,7 @@ async function firstPage(setup: Setup): Promise<readonly BenchRow[]> {
 
 /** The overview is usable once it has painted every node with its tasks. */
 async function openOverview(
-  { lab, signal }: Setup,
+  { lab, signal }: DashboardCluster,
   browser: Browser,
 ): Promise<Readonly<Record<"coldMs" | "warmMs" | "bytes", number>>> {
   const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
@@ -147,32 +90,32 @@ async function openOverview(
   }
 }
 
-async function writeRates(setup: Setup, updates: (() => Promise<void>)[]): Promise<readonly BenchRow[]> {
-  const { address, manager, signal, start } = setup;
-  const contexts: unknown[] = [];
-  for (let index = 0; index < PAGES; index += 1) {
-    const { file } = await createTestUser(manager.control, { name: `user-${index}`, role: "viewer" });
-    contexts.push({ ...file, endpoints: [`tcp://${address}`] });
-  }
-  const [withPages, without]: [Writes[], Writes[]] = [[], []];
-  await write(setup, updates);
+async function writeRates(first: DashboardCluster, second: DashboardCluster): Promise<readonly BenchRow[]> {
+  const { signal } = second;
+  const rounds: (readonly [withPages: Writes, without: Writes])[] = [];
+  await Promise.all([write(first), write(second)]);
   for (let round = 0; round < ROUNDS; round += 1) {
-    if (round > 0) await sleep(CLOSE_MS, undefined, { signal });
-    without.push(await write(setup, updates));
-    const pages = start(["dashboard-pages.ts"], JSON.stringify(contexts));
-    await once(defined(pages.stdout ?? undefined, "the output"), "data", { signal });
-    withPages.push(await write(setup, updates));
+    const [shown, other] = round % 2 === 0 ? [first, second] : [second, first];
+    const pages = shown.start(["dashboard-pages.ts"], JSON.stringify(shown.contexts));
+    await Promise.all([
+      once(defined(pages.stdout ?? undefined, "the output"), "data", { signal }),
+      sleep(CLOSE_MS, undefined, { signal }),
+    ]);
+    rounds.push(await Promise.all([write(shown), write(other)]));
     pages.kill();
   }
   const row = (what: string, unit: string, field: keyof Writes): BenchRow => {
-    const [ours = NaN, peer = NaN] = [withPages, without].map((all) => rounded(median(all.map((each) => each[field]))));
+    const pairs = rounds.map(([ours, peer]) => ({ ours: ours[field], peer: peer[field] }));
+    const mean = (side: "ours" | "peer"): number => rounded(pairs.reduce((sum, pair) => sum + pair[side], 0) / ROUNDS);
+    const means = { ours: mean("ours"), peer: mean("peer") };
+    const range = [Math.min(...pairs.map(ratioOf)), Math.max(...pairs.map(ratioOf))] as const;
     return {
-      what: `${PAGES} pages: ${what}`,
+      what: `${USERS} pages: ${what}`,
       unit,
-      ours,
-      peer,
+      ...means,
       peer_name: "no pages",
-      ratio: ratioOf({ ours, peer }),
+      ratio: ratioOf(means),
+      range,
       runs: ROUNDS,
     };
   };
@@ -181,7 +124,7 @@ async function writeRates(setup: Setup, updates: (() => Promise<void>)[]): Promi
 
 type Writes = Readonly<Record<"perSecond" | "cpuMs", number>>;
 
-async function write({ lab }: Setup, updates: (() => Promise<void>)[]): Promise<Writes> {
+async function write({ lab, updates }: DashboardCluster): Promise<Writes> {
   const [startMs, startCpuMs] = [performance.now(), cpuMsOf(lab.pidOf("m1"))];
   let writes = 0;
   const client = async (): Promise<void> => {

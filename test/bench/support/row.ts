@@ -8,7 +8,7 @@ export interface BenchRow {
   readonly peer_name?: string;
   /** ours / peer. */
   readonly ratio?: number;
-  /** The lowest and highest ratio of a round, which show the noise. Only with --against. */
+  /** The lowest and highest ratio of a round, which show the noise. */
   readonly range?: readonly [number, number];
   readonly runs: number;
 }
