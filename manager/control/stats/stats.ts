@@ -21,6 +21,9 @@ export interface StatsDeps extends NodeStatsDeps {
 const REFS_MAX = 1_000;
 const REF_LENGTH_MAX = 255;
 
+/** Keyed by the stored object, so an entry ends with any change to its node. */
+const recent = new WeakMap<NormalizedNode, { readonly message: StatsMessage; readonly atMs: number }>();
+
 /** Throws NotFound for an unknown node, and for an unknown service unless a time range is given. */
 export async function* stats(
   deps: StatsDeps,
@@ -59,7 +62,15 @@ export async function* stats(
   };
   const turns = warning === "" ? new RedisReadLimiter() : undefined;
   const once = [...new Map(sources.map((source) => [source.id, source])).values()];
-  yield* queryEach(once, (source) => statsOf(deps, { source, wanted, turns }, signal));
+  const maxAgeMs = range === undefined && !withServices ? (request.maxAgeMs ?? 0) : 0;
+  yield* queryEach(once, async (source) => {
+    const node = maxAgeMs > 0 ? source.node : undefined;
+    const known = node && recent.get(node);
+    if (known !== undefined && deps.clock.monotonicMs() - known.atMs < maxAgeMs) return known.message;
+    const message = await statsOf(deps, { source, wanted, turns }, signal);
+    if (node !== undefined && message.warning === "") recent.set(node, { message, atMs: deps.clock.monotonicMs() });
+    return message;
+  });
 }
 
 function sourceOf(node: NormalizedNode): Source {

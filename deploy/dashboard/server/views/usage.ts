@@ -17,6 +17,8 @@ const RANGES: Readonly<Record<UsageRange, { readonly hours: number; readonly ste
   "7d": { hours: 168, step: "1h" },
 };
 const WARNINGS_MAX = 3;
+/** Users share the nodes' responses for this long. */
+const SHARED_MS = 9_000;
 
 export const USAGE_VIEWS: ViewHandlers<UsageViews> = {
   clusterUsage: {
@@ -25,7 +27,10 @@ export const USAGE_VIEWS: ViewHandlers<UsageViews> = {
     perNodeMs: 300,
     dependsOn: ({ nodes }) => [nodes.size],
     load: async (context, { at = "" }) => {
-      const { nodes } = await statsOf(context, { range: at === "" ? undefined : rangeOf({ at }, context.nowMs) });
+      const { nodes } = await statsOf(
+        context,
+        at === "" ? { maxAgeMs: SHARED_MS } : { range: rangeOf({ at }, context.nowMs) },
+      );
       return {
         nodes: Object.fromEntries(nodes.map(({ node, usage }) => [node?.id ?? "", nodeUsage(usage)])),
         total: nodes.length === 0 ? undefined : nodeUsage(totalUsage(nodes.map(({ usage }) => usage))),
