@@ -34,8 +34,8 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
 
 async function showPlan(context: Context, name: string, flags: DeployFlags): Promise<void> {
   const steps = await plan(context, name, flags);
-  if (context.page !== undefined) return context.page.showSteps(steps);
-  print(context, sanitizeText([...planLines(steps), "", `${planSummary(steps)} Nothing was changed.`].join("\n")));
+  if (context.page !== undefined) context.page.showSteps(steps);
+  else print(context, sanitizeText([...planLines(steps), "", `${planSummary(steps)} Nothing was changed.`].join("\n")));
 }
 
 export async function showDifferences(context: Context, name: string, flags: DeployFlags): Promise<void> {

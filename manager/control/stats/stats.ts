@@ -49,7 +49,7 @@ export async function* stats(
     const former = removed.filter(({ id, name }) => id === ref || name === ref);
     return node === undefined && former.length > 0 ? former : [sourceOf(node ?? findNode(view, ref)), ...former];
   };
-  const sources =
+  const sources: readonly Source[] =
     request.nodeRefs.length === 0
       ? [...view.nodes.all().map(sourceOf), ...removed]
       : request.nodeRefs.flatMap(sourcesOf);
