@@ -65,8 +65,10 @@ export class PageSocket {
   #count(sizeBytes: number): void {
     const { socket } = this.#options;
     this.#missedHeartbeats = 0;
-    if (this.#user === undefined && (this.#anonymousBytes += sizeBytes) > SOCKET_LIMITS.bytesBeforeSignIn)
+    if (this.#user === undefined && (this.#anonymousBytes += sizeBytes) > SOCKET_LIMITS.bytesBeforeSignIn) {
       socket.terminate();
+      return;
+    }
     const waitMs = this.#received.borrowMs(sizeBytes);
     if (waitMs === 0) return;
     socket.pause();
