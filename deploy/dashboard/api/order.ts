@@ -1,7 +1,7 @@
 // Orders names as a reader expects: "web.2" comes before "web.10".
 
-const COLLATOR = new Intl.Collator("en", { numeric: true });
+export const byText: Intl.Collator["compare"] = new Intl.Collator("en", { numeric: true }).compare;
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
-  return COLLATOR.compare(a.name, b.name);
+  return byText(a.name, b.name);
 }

@@ -11,8 +11,9 @@ import type { NodeDetails, NodeViews, Reservation } from "../../api/nodes.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { nodeHealth } from "./nodes/health.ts";
-import { byText, nodeRow, nodeRows } from "./nodes/node-row.ts";
+import { nodeRow, nodeRows } from "./nodes/node-row.ts";
 import { taskRow } from "./task-row.ts";
+import { byText } from "../../api/order.ts";
 
 const ROWS_MAX = 500;
 

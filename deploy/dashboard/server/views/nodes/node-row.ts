@@ -10,8 +10,7 @@ import { availabilityName, roleName } from "../../../../docker/json/objects.ts";
 import type { Status } from "../../../api/common.ts";
 import type { NodeRow } from "../../../api/nodes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-
-export const byText: Intl.Collator["compare"] = new Intl.Collator("en", { numeric: true }).compare;
+import { byText } from "../../../api/order.ts";
 
 export function isDown(node: NormalizedNode | undefined): boolean {
   return node?.status.state === NodeStatus_State.DOWN;

@@ -16,7 +16,7 @@ import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task
 import { failureOf, groupBySlot } from "../../../../cli/service/progress/view.ts";
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { byText } from "../nodes/node-row.ts";
+import { byText } from "../../../api/order.ts";
 
 /** Worst first. */
 const TONES = {

@@ -6,7 +6,7 @@ import { DOCTOR_PATHS_MAX } from "../../../../../proto/model/network/path-check.
 import { capitalize } from "../../../../cli/format/capitalize.ts";
 import { latency, problemsOf, requirementsText, verdictText } from "../../../../cli/network/doctor-view.ts";
 import type { DoctorReport, MatrixRow, PathKind } from "../../../api/resources.ts";
-import { byName } from "./order.ts";
+import { byName } from "../../../api/order.ts";
 
 export const MATRIX_NODES_MAX = 128;
 

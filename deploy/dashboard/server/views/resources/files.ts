@@ -9,7 +9,7 @@ import { labelTexts } from "../../../../cli/format/labels.ts";
 import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
-import { byName } from "./order.ts";
+import { byName } from "../../../api/order.ts";
 
 export function fileRows(snapshot: Snapshot): readonly FileRow[] {
   const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);

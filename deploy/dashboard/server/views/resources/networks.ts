@@ -11,7 +11,7 @@ import type { NetworkDetail, NetworkRow, NetworkUsage, PortRow } from "../../../
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { taskRow } from "../task-row.ts";
-import { byName } from "./order.ts";
+import { byName } from "../../../api/order.ts";
 
 const TASKS_MAX = 1_000;
 const NO_USAGE: NetworkUsage = { subnets: [], containers: [], warnings: [] };

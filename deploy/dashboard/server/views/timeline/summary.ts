@@ -9,7 +9,7 @@ import { tasksText } from "../../../../cli/history/diff-view.ts";
 import type { Status } from "../../../api/common.ts";
 import type { Change, Changes, ClusterSummary } from "../../../api/timeline.ts";
 import type { ViewContext } from "../../handlers.ts";
-import { byName } from "../resources/order.ts";
+import { byName } from "../../../api/order.ts";
 import { objectPhrases } from "./links.ts";
 import { nodeRows } from "../nodes/node-row.ts";
 

@@ -11,6 +11,7 @@ import { UsageMeters } from "../../charts/usage-meters.tsx";
 import { Link, pathOf, usePastTime } from "../../router.tsx";
 import { Icon } from "../../ui/icon.tsx";
 import { type Health, NodeBadges, roleText } from "../nodes/node-state.tsx";
+import { byText } from "../../../api/order.ts";
 
 /** If a node has more tiles, all tiles show their names only as tooltips. */
 const NAMED_TILES_MAX = 18;
@@ -21,7 +22,6 @@ const LEGEND: readonly (readonly [Tone, string])[] = [
   ["error", "Failing"],
   ["neutral", "Stopping or unknown"],
 ];
-const byText = new Intl.Collator("en", { numeric: true }).compare;
 
 export interface NodeGridProps {
   readonly nodes: readonly NodeRow[];
