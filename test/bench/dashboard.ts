@@ -17,6 +17,7 @@ import type { Bench } from "./main.ts";
 import { type DashboardCluster, NODES, USERS, withDashboardCluster } from "./support/dashboard-cluster.ts";
 import type { BenchRow } from "./support/row.ts";
 import { median, ratioOf, rounded } from "./support/statistics.ts";
+import { cpuMs } from "./support/cpu-time.ts";
 
 const CLIENTS = 16;
 const ROUNDS = 6;
@@ -24,7 +25,6 @@ const ROUNDS = 6;
 const MEASURE_MS = 30_000;
 /** Longer than a user's watch outlasts the last page. */
 const CLOSE_MS = 11_000;
-const MS_PER_TICK = 10;
 
 export const bench: Bench = (signal) =>
   withDashboardCluster(
@@ -135,16 +135,12 @@ async function write({ lab, updates }: DashboardCluster): Promise<Writes> {
     }
   };
   await Promise.all(Array.from({ length: CLIENTS }, client));
-  const cpuMs = (cpuMsOf(lab.pidOf("m1")) - startCpuMs) / writes;
-  return { perSecond: (writes * 1_000) / (performance.now() - startMs), cpuMs };
+  const usedMs = cpuMsOf(lab.pidOf("m1")) - startCpuMs;
+  return { perSecond: (writes * 1_000) / (performance.now() - startMs), cpuMs: usedMs / writes };
 }
 
 /** Includes the children, one of which serves the dashboard. */
 function cpuMsOf(pid: number): number {
-  const [user = 0, system = 0] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ").slice(11) ?? [];
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
-  return [...children].reduce(
-    (sum, child) => sum + cpuMsOf(Number(child)),
-    (Number(user) + Number(system)) * MS_PER_TICK,
-  );
+  return [...children].reduce((sum, child) => sum + cpuMsOf(Number(child)), cpuMs(pid));
 }

@@ -2,7 +2,7 @@
 // kernel files, with no parsing or serving.
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { childCgroups, processesIn } from "../../native/cgroup/files.ts";
@@ -13,6 +13,7 @@ import type { BenchRow } from "./support/row.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { rounded } from "./support/statistics.ts";
 import { inTurns } from "./support/interleave.ts";
+import { cpuMs } from "./support/cpu-time.ts";
 
 const CONTAINERS = 200;
 const RUNS = 30;
@@ -59,9 +60,4 @@ function filesOf(cgroupParent: string): readonly string[] {
       `/proc/${processesIn(join(parentOf("pids"), group))[0]}/net/dev`,
     ])
     .filter((path) => existsSync(path));
-}
-
-function cpuMs(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /, "").split(" ");
-  return (Number(fields[11]) + Number(fields[12])) * 10;
 }

@@ -4,13 +4,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator, Page, WebSocketRoute } from "playwright-core";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { daemonPid } from "../../../deploy/lab/process.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
 import { bound, eventually } from "../support/timeouts.ts";
-import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
 
 const MANAGERS = ["m1", "m2", "m3"];
 const lab = await openTestLab({ name: "dfail", managers: MANAGERS.length, workers: 0 });
@@ -24,8 +23,7 @@ const browser = await launchBrowser();
 const page = await openOverview();
 
 async function openOverview(): Promise<Page> {
-  const env = { TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, serving).socket}` };
-  return openPage(browser, (await startDashboard(["dashboard", "--port", "0"], env)).link);
+  return openPage(browser, (await startDashboardOn(lab, serving)).link);
 }
 
 const bannerOf = (of: Page): Locator => of.locator(".banners").getByRole("alert");

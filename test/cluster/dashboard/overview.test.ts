@@ -3,18 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
+import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
 import { eventually } from "../support/timeouts.ts";
-import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
 
-const DEMO = "tsswarm/demo:1";
 const MARKUP = "<img src=x onerror=alert(1)>";
 
 const lab = await openTestLab({ name: "dover", workers: 1, heartbeatPeriodMs: 1_000 });
-const { link } = await startDashboard(["dashboard", "--port", "0"], {
-  TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}`,
-});
+const { link } = await startDashboardOn(lab, "m1");
 const page = await openPage(await launchBrowser(), link);
 
 const region = (name: string): Locator => page.getByRole("region", { name, exact: true });

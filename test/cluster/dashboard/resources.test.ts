@@ -3,10 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator, Page } from "playwright-core";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
 import { row, untilTexts } from "./support/tables.ts";
 import { openViewer } from "./support/viewer.ts";
 
@@ -14,7 +13,6 @@ const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const VALUES = ["first-secret-value", "second-secret-value", "content-of-a-config"] as const;
 
 const lab = await openTestLab({ name: "dres", workers: 1 });
-const host = { TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
 
 async function store(input: string, ...words: readonly string[]): Promise<void> {
   const { code, stderr } = await lab.tsswarm("m1", [...words, "-"], { input });
@@ -31,7 +29,7 @@ await lab.create(
   ...[DEMO, "sh", "-c", "head -c 2000000 /dev/urandom > /data/file; exec sleep 9999"],
 );
 const browser = await launchBrowser();
-const page = await openPage(browser, (await startDashboard(["dashboard", "--port", "0"], host)).link);
+const page = await openPage(browser, (await startDashboardOn(lab, "m1")).link);
 const frames: string[] = [];
 record(page);
 await lab.untilRunning("db", 1);

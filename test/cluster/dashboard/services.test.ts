@@ -3,10 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
 import { row, untilTexts } from "./support/tables.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
@@ -31,7 +30,6 @@ volumes:
 `;
 
 const lab = await openTestLab({ name: "dsvc", workers: 0 });
-const host = { TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
 const deployed = await lab.tsswarm("m1", ["stack", "deploy", "--detach", "-c", "-", "shop"], { input: STACK });
 assert.equal(deployed.code, 0, deployed.stderr);
 await lab.create("picky", "--constraint", "node.labels.zone==north", "--stop-grace-period", "1ms", DEMO);
@@ -42,7 +40,7 @@ await lab.create(
   ...["--env", "CODE=0", DEMO, "sh", "-c", "exit $CODE"],
 );
 const browser = await launchBrowser();
-const page = await openPage(browser, (await startDashboard(["dashboard", "--port", "0"], host)).link);
+const page = await openPage(browser, (await startDashboardOn(lab, "m1")).link);
 await lab.untilRunning("shop_web", 3);
 
 const card = (name: string): Locator => page.getByRole("region", { name, exact: true });

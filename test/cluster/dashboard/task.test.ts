@@ -5,19 +5,17 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../support/network-probes.ts";
 import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboard } from "./support/browser.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
 import { openViewer } from "./support/viewer.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const QUICK = ["--stop-grace-period", "1ms"];
 
 const lab = await openTestLab({ name: "dtask", workers: 0 });
-const host = { TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
 const browser = await launchBrowser();
-const page = await openPage(browser, (await startDashboard(["dashboard", "--port", "0"], host)).link);
+const page = await openPage(browser, (await startDashboardOn(lab, "m1")).link);
 
 const fatal = "echo starting; echo FATAL: no database >&2; exit 3";
 await lab.create("crash", "--restart-delay", "1s", "--restart-max-attempts", "2", DEMO, "sh", "-c", fatal);

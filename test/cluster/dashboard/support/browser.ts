@@ -8,7 +8,9 @@ import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Browser, type BrowserContextOptions, type Page, chromium } from "playwright-core";
+import { labNodePaths } from "../../../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../../../deploy/lab/process.ts";
+import type { TestLab } from "../../support/test-lab.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 export const PHONE = { width: 390, height: 844 } as const;
@@ -41,6 +43,13 @@ export async function startDashboard(
     if (link !== undefined) return { link, stop, kill };
   }
   throw new Error("tsswarm dashboard printed no link");
+}
+
+/** Runs the dashboard as root, on a node's socket. */
+export function startDashboardOn({ lab }: TestLab, node: string): Promise<RunningDashboard> {
+  return startDashboard(["dashboard", "--port", "0"], {
+    TSSWARM_HOST: `unix://${labNodePaths(lab.name, node).socket}`,
+  });
 }
 
 export async function launchBrowser(): Promise<Browser> {
