@@ -87,7 +87,14 @@ test("the environment keeps multi-line values and the variables that were not ed
 test("an invalid limit is explained and can be corrected", async () => {
   await edit("Limits", { "Memory limit": "lots", "CPU reservation": "0.01" });
   assert.match(await dialog.getByRole("alert").innerText(), /"lots" for "--limit-memory".*Nothing was changed/s);
+  // The focus moves together with the form. If it moved later, it would send typed text to another field.
+  const focused = page.evaluate(`new Promise((resolve) => {
+    const dialog = document.querySelector("dialog");
+    const report = () => dialog.querySelector("form") && resolve(document.activeElement.tagName);
+    new MutationObserver(report).observe(dialog, { childList: true, subtree: true });
+  })`);
   await button(dialog, "Back").click();
+  assert.equal(await focused, "INPUT");
   await dialog.getByLabel("Memory limit").fill("256m");
   await page.keyboard.press("Enter");
   await planned("tsswarm service update --limit-memory=256m --reserve-cpu=0.01 web");

@@ -85,7 +85,7 @@ function Editor({ Form, isShown, leave, onSubmit, service }: EditorProps): VNode
   const first = useRef(view.value);
   const initial = (first.current ??= view.value);
   const form = useRef<HTMLFormElement>(null);
-  useEffect(() => form.current?.querySelector("input")?.focus(), [isShown, initial]);
+  useLayoutEffect(() => form.current?.querySelector("input")?.focus(), [isShown, initial]);
   const frame = (fields: Parameters<FormProps["frame"]>[0], change: ServiceChange | undefined): VNode => {
     const submit = (event: Event): void => {
       event.preventDefault();

@@ -1,7 +1,7 @@
 // The form for a service's environment variables.
 
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Variable } from "../../api/actions.ts";
 import { Icon } from "../ui/icon.tsx";
 import { Notice } from "../ui/status.tsx";
@@ -13,7 +13,7 @@ export function EnvForm({ frame, initial }: FormProps): VNode {
   const [rows, setRows] = useState<readonly Variable[]>(initial.env.length === 0 ? [["", ""]] : initial.env);
   const list = useRef<HTMLDivElement>(null);
   const count = useRef(rows.length);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (rows.length > count.current) list.current?.lastElementChild?.querySelector("input")?.focus();
     count.current = rows.length;
   }, [rows.length]);

@@ -1,7 +1,7 @@
 // The steps of an action after its form: the plan, the progress and the result.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Result } from "../../api/actions.ts";
 import { useIsConnected } from "../connection/calls.ts";
 import { ErrorNotice } from "../ui/states.tsx";
@@ -23,7 +23,7 @@ export function Review({ children, confirm, control, hasForm }: ReviewProps): VN
   const isConnected = useIsConnected();
   const body = useRef<HTMLDivElement>(null);
   // The button that had the focus is gone. The one that confirms never gets it, so a repeated key runs nothing.
-  useEffect(() => {
+  useLayoutEffect(() => {
     body.current?.focus();
     body.current?.scrollTo(0, 0);
   }, [stage]);
@@ -106,7 +106,7 @@ function ResultNotice({ result }: { readonly result: Result }): VNode {
 
 function Output({ lines }: { readonly lines: readonly string[] }): VNode {
   const box = useRef<HTMLPreElement>(null);
-  useEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [lines]);
+  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [lines]);
   return (
     <section class="rows">
       <h3>Latest output</h3>
