@@ -1,0 +1,51 @@
+// The interfaces between the network table, the router and the HAProxy process.
+
+import type { EndpointEntry } from "../../proto/gen/networks.ts";
+import type { CertificateEntry, RouteEntry, RouterEntry, RouterReport, TrafficSample } from "../../proto/gen/routes.ts";
+
+/** The part of the network table that a router serves. Maps are keyed by ID. */
+export interface RoutingTable {
+  readonly sequence: number;
+  /** Undefined if this node is not a router, or the cluster has no routes. */
+  readonly router: RouterEntry | undefined;
+  readonly routes: ReadonlyMap<string, RouteEntry>;
+  readonly certificates: ReadonlyMap<string, CertificateEntry>;
+  /** Only those with `http` set matter. */
+  readonly endpoints: ReadonlyMap<string, EndpointEntry>;
+  readonly ingressNetworkId: string;
+}
+
+export type SendReport = (report: RouterReport, signal: AbortSignal) => Promise<void>;
+
+/** Called after each measurement. `serviceNames` is keyed by ID, and has every routed service. */
+export type TrafficListener = (samples: readonly TrafficSample[], serviceNames: ReadonlyMap<string, string>) => void;
+
+export interface Router {
+  /**
+   * Starts to serve a table from the leader, once the kernel routes to its endpoints. Returns at once, and the latest
+   * table wins. Until the first call, an adopted HAProxy stays as it is.
+   */
+  update(table: RoutingTable): void;
+  /** Fails the health URL, then waits for the cluster's drain delay. */
+  drain(signal: AbortSignal): Promise<void>;
+  /** Without `remove`, HAProxy keeps running. */
+  stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void>;
+}
+
+/** HAProxy's master process under a supervisor that outlives the daemon and restarts it. */
+export interface HaproxyProcess {
+  /** Holds `haproxy.cfg`, which a start or reload reads, and the files that it refers to. */
+  readonly directory: string;
+  /** Lines for the `global` section that confine the workers. */
+  readonly confinement: readonly string[];
+  /** Whether a supervisor is running, possibly one that an earlier daemon started. */
+  isRunning(): Promise<boolean>;
+  /** Starts HAProxy, or reloads it if it is running. Resolves once a new worker serves, or throws HAProxy's reason. */
+  load(signal: AbortSignal): Promise<void>;
+  /** Process IDs. The current worker changes with every reload or restart, and is undefined while there is none. */
+  workers(signal: AbortSignal): Promise<{ readonly current: number | undefined; readonly old: readonly number[] }>;
+  /** Sends one line to the master socket and returns the response. "@!PID COMMAND" addresses a worker. */
+  master(line: string, signal: AbortSignal): Promise<string>;
+  /** Lets open requests finish within a bound, ends the supervisor and removes the directory. */
+  stop(signal: AbortSignal): Promise<void>;
+}
