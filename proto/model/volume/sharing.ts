@@ -1,0 +1,24 @@
+// Decides whether several tasks of a service may write to its volumes at once, which autoscaling and traffic canaries
+// need. Without the user's word, a second writer is assumed to corrupt the data, or to get an empty copy on its node.
+
+import { type Mount, Mount_Type } from "../../gen/specs.ts";
+import type { NormalizedServiceSpec } from "../objects.ts";
+import { dataMountsOf, isPerSlot } from "./storage.ts";
+
+/** The writable named volumes that are neither per slot nor per task, and are not declared shareable. */
+export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">): readonly Mount[] {
+  return dataMountsOf(task.container.mounts).filter(
+    (mount) => mount.type === Mount_Type.VOLUME && mount.source !== "" && !isPerSlot(mount) && !isShareable(mount),
+  );
+}
+
+export function isShareable({ volumeShared }: Mount): boolean {
+  return volumeShared === true;
+}
+
+/** Says why the service must not run extra tasks for `setting`, such as "--canary-traffic". Undefined if it may. */
+export function unshareableVolumeError(spec: Pick<NormalizedServiceSpec, "task">, setting: string): string | undefined {
+  const source = unshareableVolumes(spec)[0]?.source;
+  if (source === undefined) return undefined;
+  return `${setting} runs several tasks that would all write to volume ${source}: mount it read-only, give each task its own volume with {{.Task.Slot}} in the name, or declare that this is safe with the mount option volume-shared (in a stack file, x-tsswarm.shared_volumes)`;
+}
