@@ -2,7 +2,8 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
-import { type Feature, ISOLATION_SETTINGS, MOUNT_OPTIONS, features } from "../../proto/model/features.ts";
+import type { Feature } from "../../proto/model/feature-finder.ts";
+import { ISOLATION_SETTINGS, MOUNT_OPTIONS, features } from "../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import type { Context } from "./context.ts";
 

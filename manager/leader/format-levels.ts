@@ -3,7 +3,7 @@
 // level that the state already needs is always allowed, since older managers are locked out
 // (replication/level-guard.ts).
 
-import type { Feature } from "../../proto/model/features.ts";
+import type { Feature } from "../../proto/model/feature-finder.ts";
 import { type ReleaseInfo, levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { GroupLog, MemberView } from "../membership/group-log.ts";

@@ -4,7 +4,8 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
-import { type FeatureFinder, features } from "../../proto/model/features.ts";
+import type { FeatureFinder } from "../../proto/model/feature-finder.ts";
+import { features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 

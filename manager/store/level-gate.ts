@@ -1,7 +1,7 @@
 // The store checks this gate before it writes anything that the first release does not know. manager/leader/format-levels.ts
 // implements it from the managers' versions.
 
-import type { Feature } from "../../proto/model/features.ts";
+import type { Feature } from "../../proto/model/feature-finder.ts";
 
 export interface LevelGate {
   /** Returns a user-facing reason why the feature cannot be stored yet, or undefined if it can. */

@@ -1,7 +1,7 @@
 // The store's interfaces: a view for reading and a transaction for writing. store.ts implements them.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { Feature } from "../../proto/model/features.ts";
+import type { Feature } from "../../proto/model/feature-finder.ts";
 import type { StoreEvent } from "./events.ts";
 import type { Kind, Lookups, Objects } from "./kinds.ts";
 

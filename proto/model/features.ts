@@ -1,41 +1,11 @@
-// Lists the features added to stored objects since the first release, and detects them in an object. The store checks
-// every write (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is
-// missed.
+// Lists the features added to stored objects since the first release. The store checks every write
+// (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
-import type { ServiceSpec } from "../gen/specs.ts";
+import { type Feature, FeatureFinder } from "./feature-finder.ts";
+import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
-
-export interface Feature {
-  /** The lowest level that supports the feature. */
-  readonly level: number;
-  /** The subject of the error for a cluster that cannot use it yet: "service create --init". */
-  readonly what: string;
-  /**
-   * Where the feature is stored: a message name and a path of TypeScript field names, such as "Node.status.reason".
-   * - TaskSpec and ServiceSpec stand for every place where such a spec is stored.
-   * - A field that is `optional` in the .proto, even a message, ends in "?": "TaskSpec.container.init?".
-   * - A new kind of object is just its name: "Secret".
-   * - The list is empty if only a field's value is new. The writer then calls `tx.require`.
-   */
-  readonly fields: readonly string[];
-  /** Instead of `fields`: a new value in an existing string or string list. Only with "refuse". */
-  readonly word?: { readonly list: string; readonly pattern: RegExp };
-  /** Instead of `fields`: any other new value in a service spec. Only with "refuse". */
-  readonly isUsedBy?: (spec: ServiceSpec) => boolean;
-  /**
-   * What happens while the feature cannot be stored:
-   * - "refuse": the write fails with an error.
-   * - "leave out": the fields are omitted until something else needs their level, so they never prevent a downgrade.
-   * - "leave out at first": the fields are omitted until every manager supports them. Storing them prevents a
-   *   downgrade.
-   * - "store": the fields are temporary and never prevent a downgrade. Their writer keeps older managers out meanwhile.
-   */
-  readonly otherwise: "refuse" | "leave out" | "leave out at first" | "store";
-  /** Tasks that use it are scheduled only on nodes that support its level. */
-  readonly onNodes?: boolean;
-}
 
 /** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
@@ -341,69 +311,8 @@ export const FEATURES: readonly Feature[] = [
   DOCKER_FORM,
   IPAM_OPTIONS,
   ...ISOLATION_SETTINGS,
+  ...ROUTE_FEATURES,
 ];
-
-/** The paths at which specs occur in stored objects, each starting with the object's kind. */
-const SPEC_PATHS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  ServiceSpec: [
-    ["service", "spec"],
-    ["service", "previousSpec"],
-    ["service", "workingSpec"],
-    ["revision", "spec"],
-    ["deploymentStep", "service"],
-    ["deploymentStep", "specBefore"],
-  ],
-  TaskSpec: [
-    ["task", "spec"],
-    ["service", "spec", "task"],
-    ["service", "previousSpec", "task"],
-    ["service", "workingSpec", "task"],
-    ["revision", "spec", "task"],
-  ],
-};
-
-interface FeaturePath {
-  readonly feature: Feature;
-  readonly steps: readonly string[];
-}
-
-export class FeatureFinder {
-  /** By kind of object. */
-  readonly #paths: ReadonlyMap<string, readonly FeaturePath[]>;
-
-  constructor(features: readonly Feature[]) {
-    const paths = features.flatMap((feature) =>
-      placesOf(feature)
-        .flatMap(pathsOf)
-        .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
-    );
-    this.#paths = Map.groupBy(paths, ({ kind }) => kind);
-  }
-
-  /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
-  in(kind: string, object: object): readonly Feature[] {
-    const found = this.#paths.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature)) ?? [];
-    return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
-  }
-
-  /** Returns the object without the feature's fields. */
-  without<T extends object>(kind: string, object: T, feature: Feature): T {
-    const paths = this.#paths.get(kind)?.filter((path) => path.feature === feature) ?? [];
-    return paths.reduce((rest, { steps }) => omit(rest, steps) as T, object);
-  }
-}
-
-function placesOf({ fields, isUsedBy, word }: Feature): readonly string[] {
-  if (isUsedBy !== undefined) return ["ServiceSpec"];
-  return word === undefined ? fields : [word.list];
-}
-
-/** Expands a listed field into its paths, each an object kind followed by field names. */
-export function pathsOf(field: string): readonly (readonly string[])[] {
-  const [message = "", ...steps] = field.split(".");
-  const paths = SPEC_PATHS[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
-  return paths.map((prefix) => [...prefix, ...steps]);
-}
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);
 
@@ -411,54 +320,4 @@ export const features: FeatureFinder = new FeatureFinder(FEATURES);
 export function levelForTask(spec: object, finder: FeatureFinder = features): number {
   const needed = finder.in("task", { spec }).filter((feature) => feature.onNodes === true);
   return Math.min(LEVEL, Math.max(1, ...needed.map((feature) => feature.level)));
-}
-
-/** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
-function isSet(value: unknown, steps: readonly string[], feature: Feature): boolean {
-  const [step, ...rest] = steps;
-  if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSet(item, steps, feature));
-  if (typeof value !== "object" || value === null) return false;
-  if ("$case" in value)
-    return value.$case === step && isSet((value as { readonly value?: unknown }).value, rest, feature);
-  const { form, name } = stepOf(step);
-  const part = (value as Readonly<Record<string, unknown>>)[name];
-  if (part === undefined) return false;
-  if (rest.length > 0) return isSet(part, rest, feature);
-  const { isUsedBy, word } = feature;
-  if (isUsedBy !== undefined) return isUsedBy(part as ServiceSpec);
-  if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.pattern.test(text));
-  return form === "optional" || !isDefault(part);
-}
-
-function isDefault(part: unknown): boolean {
-  if (Array.isArray(part) || ArrayBuffer.isView(part)) return (part as { readonly length: number }).length === 0;
-  return typeof part === "object" && part !== null ? Object.keys(part).length === 0 : !part;
-}
-
-/** Returns the value with the path cleared. */
-function omit(value: unknown, steps: readonly string[]): unknown {
-  if (Array.isArray(value)) return value.map((item) => omit(item, steps));
-  const [step, ...rest] = steps;
-  if (typeof value !== "object" || value === null || step === undefined) return value;
-  if ("$case" in value) {
-    if (value.$case !== step) return value;
-    return rest.length === 0 ? undefined : { ...value, value: omit((value as { value?: unknown }).value, rest) };
-  }
-  const { form, name } = stepOf(step);
-  const part = (value as Readonly<Record<string, unknown>>)[name];
-  return { ...value, [name]: rest.length > 0 ? omit(part, rest) : form === "plain" ? zeroValue(part) : undefined };
-}
-
-/** Parses "name" or "name?". */
-function stepOf(step: string): { readonly name: string; readonly form: "plain" | "optional" } {
-  return step.endsWith("?") ? { name: step.slice(0, -1), form: "optional" } : { name: step, form: "plain" };
-}
-
-/** The value that an absent field decodes to: empty for lists and maps, undefined for messages. */
-function zeroValue(part: unknown): unknown {
-  if (Array.isArray(part)) return [];
-  if (ArrayBuffer.isView(part)) return new Uint8Array(0);
-  if (typeof part === "object") return undefined;
-  return typeof part === "string" ? "" : typeof part === "number" ? 0 : false;
 }

@@ -9,7 +9,7 @@ import { silentLogger } from "../../proto/base/log.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { normalizeService } from "../../proto/model/objects.ts";
-import { FeatureFinder, type Feature } from "../../proto/model/features.ts";
+import { FeatureFinder, type Feature } from "../../proto/model/feature-finder.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
 import { FormatLevelGate } from "../../manager/leader/format-levels.ts";

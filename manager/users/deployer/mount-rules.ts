@@ -22,6 +22,7 @@ const MOUNT_RULES: Rules<Mount> = {
   volumeOptions: "any",
   target: "any",
   readOnly: "any",
+  volumeShared: "any",
   bindPropagation: (propagation, { review }) => {
     if (!/^(?:r?private|r?slave|)$/.test(propagation)) review.adminOnly(`bind propagation ${propagation}`);
   },

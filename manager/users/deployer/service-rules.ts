@@ -79,6 +79,8 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   onVolumeUnavailable: "any",
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
+  routes: (_, { review }) => review.adminOnly("a route"),
+  autoscale: (_, { review }) => review.adminOnly("autoscaling"),
 };
 
 /** An anti-affinity also keeps the services that it selects off the task's node. */

@@ -25,7 +25,7 @@ const mount = maskOf<Mount>()(
   [
     ...(["type", "source", "target", "readOnly", "tmpfsSizeBytes", "tmpfsMode", "tmpfsOptions"] as const),
     ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
-    ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack"] as const),
+    ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
   ],
   { volumeOptions: hiddenValues, image: maskOf<MountedImage>()(["subpath", "digest"], { local: localImage }) },
 );

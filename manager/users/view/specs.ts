@@ -1,9 +1,11 @@
 // What viewers see of specifications.
 
 import { never } from "../../../proto/base/assert.ts";
+import type { RouteList } from "../../../proto/gen/route-specs.ts";
 import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
 import { type Mask, each, maskOf, omitted } from "./mask.ts";
+import { acmeConfig, autoscalePolicy, routeConfig, routerConfig } from "./routes.ts";
 
 export const platform: Mask<Specs.Platform> = maskOf<Specs.Platform>()(["architecture", "os"], {});
 
@@ -71,6 +73,8 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
     rebalance: maskOf<Specs.RebalancePolicy>()(["automatic", "movesPerMinute"], {}),
     // It holds values as a Docker client sent them, and fingerprints of the stored ones.
     dockerForm: omitted,
+    routes: maskOf<RouteList>()([], { routes: each(routeConfig) }),
+    autoscale: autoscalePolicy,
   },
 );
 
@@ -97,5 +101,5 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
     ...(["name", "taskHistoryLimit", "taskHistoryBytes", "taskHistoryAgeMs", "heartbeatPeriodMs"] as const),
     ...(["nodeCertExpiryMs", "nodePruneAfterMs", "dataPathPort", "onVolumeUnavailable", "networkIsolation"] as const),
   ],
-  { addressPools, defaultLog: logConfig },
+  { addressPools, defaultLog: logConfig, router: routerConfig, acme: acmeConfig },
 );

@@ -6,6 +6,7 @@ import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
+import { routeTargets } from "./routes.ts";
 import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
 import { progressText, taskError, withoutCause } from "./text.ts";
 
@@ -16,9 +17,14 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
     spec: serviceSpec,
     previousSpec: serviceSpec,
     workingSpec: serviceSpec,
+    scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason"], {}),
     updateStatus: maskOf<Objects.UpdateStatus>()(
       ["state", "startedAtMs", "completedAtMs", "failedSlots", "forgivenSlots", "canary"],
-      { message: progressText, reason: progressText },
+      {
+        message: progressText,
+        reason: progressText,
+        trafficCanary: maskOf<Objects.TrafficCanary>()(["share", "durationMs"], {}),
+      },
     ),
     jobStatus: maskOf<Objects.JobStatus>()(
       ["iteration", "startedAtMs", "nextRunAtMs", "skipped", "message", "specVersion", "forceUpdate", "halted"],
@@ -62,5 +68,6 @@ export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
     kept: maskOf<Objects.KeptTask>()(["createdAtMs"], { service: () => undefined, networks: () => [] }),
     volumes: maskOf<Objects.TaskVolumes>()(["required", "warning", "movesHome"], {}),
     defaultLog: logConfig,
+    routeTargets: maskOf<Objects.RouteTargets>()([], { targets: routeTargets }),
   },
 );

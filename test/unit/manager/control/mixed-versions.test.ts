@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole, ServiceSpec } from "../../../../proto/gen/specs.ts";
-import { FeatureFinder } from "../../../../proto/model/features.ts";
+import { FeatureFinder } from "../../../../proto/model/feature-finder.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { mixedVersionWarnings } from "../../../../manager/control/nodes/mixed-versions.ts";
 import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";

@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { StoreChanges } from "../../../../proto/gen/control.ts";
 import { Cluster, Node, RegistryCredential, RestoreHold, Service } from "../../../../proto/gen/objects.ts";
-import { type Feature, REGISTRY_CREDENTIALS, RESTORE_HOLD } from "../../../../proto/model/features.ts";
+import type { Feature } from "../../../../proto/model/feature-finder.ts";
+import { REGISTRY_CREDENTIALS, RESTORE_HOLD } from "../../../../proto/model/features.ts";
 import { LEVEL, VERSION, releaseInfoOrFirst } from "../../../../proto/model/levels.ts";
 import {
   normalizeCluster,

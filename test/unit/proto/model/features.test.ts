@@ -4,7 +4,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { FEATURES, FeatureFinder, type Feature, levelForTask, pathsOf } from "../../../../proto/model/features.ts";
+import { FeatureFinder, type Feature, pathsOf } from "../../../../proto/model/feature-finder.ts";
+import { FEATURES, levelForTask } from "../../../../proto/model/features.ts";
 import { LEVEL, VERSION, levelOfVersion, firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
 import { RELEASES } from "../../../releases/releases.ts";
 import { protoFields } from "../../../support/proto-fields.ts";

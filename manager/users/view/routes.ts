@@ -1,0 +1,30 @@
+// What viewers see of routes, routers and autoscaling.
+
+import type * as Specs from "../../../proto/gen/route-specs.ts";
+import { type Mask, each, maskOf } from "./mask.ts";
+
+export const routeConfig: Mask<Specs.RouteConfig> = maskOf<Specs.RouteConfig>()(
+  ["hosts", "path", "port", "protocol", "tls", "certSecret", "keySecret", "http", "sticky", "allow", "drainTimeoutMs"],
+  {},
+);
+
+export const routeTargets: Mask<readonly Specs.RouteTarget[]> = each(
+  maskOf<Specs.RouteTarget>()(["route", "port", "protocol"], {}),
+);
+
+export const routerConfig: Mask<Specs.RouterConfig> = maskOf<Specs.RouterConfig>()(
+  ["constraints", "httpPort", "httpsPort", "trustedProxies", "proxyProtocol", "accessLog", "drainDelayMs"],
+  { dashboard: routeConfig },
+);
+
+export const acmeConfig: Mask<Specs.AcmeConfig> = maskOf<Specs.AcmeConfig>()(["email", "agreeTos"], {
+  // Some CAs put an account's token in the path.
+  directoryUrl: (url) => URL.parse(url)?.origin ?? "",
+  caPem: () => "",
+  eabKeyId: () => "",
+});
+
+export const autoscalePolicy: Mask<Specs.AutoscalePolicy> = maskOf<Specs.AutoscalePolicy>()(
+  ["min", "max", "requestsPerSecond", "nanoCpus", "memoryBytes", "downDelayMs", "idleMs"],
+  {},
+);
