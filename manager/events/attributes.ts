@@ -2,6 +2,7 @@
 // name, the image and the replica count. Omitting a kind here is a compile error.
 
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
+import { RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import {
   DeploymentStep_Action,
@@ -146,6 +147,15 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
       credential: newest?.keyHash.slice(0, 12),
     },
     details: { role: ROLE_NAMES[spec.role] },
+  }),
+  issuer: () => ({ type: "issuer", about: {} }),
+  certificate: ({ expiresAtMs, failure, host, order, source, unusedSinceMs }) => ({
+    type: "certificate",
+    about: { name: host, source: enumValueName(RouteConfig_Tls, source), reason: failure?.message },
+    facts: {
+      state: unusedSinceMs > 0 ? "unused" : order ? "ordered" : failure ? "failed" : expiresAtMs ? "issued" : "pending",
+      expires: expiresAtMs ? new Date(expiresAtMs).toISOString() : undefined,
+    },
   }),
   redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
   webhook: ({ delivered, dropped, error, origin }) => ({

@@ -13,6 +13,8 @@ import {
   StoredFile,
   Task,
 } from "../../proto/gen/objects.ts";
+import { Certificate, Issuer } from "../../proto/gen/certificates.ts";
+import type { NormalizedCertificate, NormalizedIssuer } from "../../proto/model/routes/certificates.ts";
 import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
@@ -111,6 +113,14 @@ interface Types {
   readonly webhookMessage: {
     readonly object: NormalizedWebhookMessage;
     readonly lookups: { readonly byWebhook: string };
+  };
+  readonly issuer: { readonly object: NormalizedIssuer; readonly lookups: unknown };
+  readonly certificate: {
+    readonly object: NormalizedCertificate;
+    readonly lookups: {
+      /** Unique. */
+      readonly byHost: string;
+    };
   };
   readonly registryCredential: {
     readonly object: NormalizedRegistryCredential;
@@ -252,6 +262,13 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: withMeta,
     lookups: { byWebhook: by(({ webhookId }) => webhookId) },
     secrets: {},
+  },
+  issuer: { message: Issuer, normalize: withMeta, lookups: {}, secrets: { key: "never shown" } },
+  certificate: {
+    message: Certificate,
+    normalize: withMeta,
+    lookups: { byHost: by(({ host }) => host) },
+    secrets: { keyPem: "never shown", "order.keyPem": "never shown" },
   },
   registryCredential: {
     message: RegistryCredential,

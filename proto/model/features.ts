@@ -71,6 +71,13 @@ export const JOIN_TOKENS: Feature = {
   otherwise: "refuse",
 };
 
+const CERTIFICATES: Feature = {
+  level: 3,
+  what: "a certificate for a route",
+  fields: ["Certificate", "Issuer"],
+  otherwise: "refuse",
+};
+
 const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
@@ -292,6 +299,7 @@ export const FEATURES: readonly Feature[] = [
   WEBHOOKS,
   JOIN_TOKENS,
   USERS,
+  CERTIFICATES,
   ATTACHMENTS,
   RESTORE_HOLD,
   VOLUME_HOMES,

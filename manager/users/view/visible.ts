@@ -49,6 +49,8 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   user: ADMINS_ONLY,
   userCa: ADMINS_ONLY,
   joinToken: ADMINS_ONLY,
+  issuer: ADMINS_ONLY,
+  certificate: ADMINS_ONLY,
 };
 
 /** Returns undefined for a kind that only admins see. */
