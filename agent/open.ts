@@ -48,6 +48,7 @@ import { Transfers } from "./image/transfer/transfers.ts";
 import { ExitedRuns } from "./stats/exited-runs.ts";
 import { samplePorts } from "./stats/port-sample.ts";
 import { createSampler } from "./stats/sampler.ts";
+import { TrafficMeter } from "./stats/traffic-meter.ts";
 import type { DetailedSample, Sampler } from "./stats/types.ts";
 import { DefaultBridge } from "./network/bridge/default-bridge.ts";
 import { Macvlans } from "./network/device/macvlan.ts";
@@ -168,6 +169,7 @@ export async function openAgentComponents(
       dataPath: await clusterNetworks.dataPath(),
       diskNearlyFull: await isDiskNearlyFull(),
     });
+  const traffic = new TrafficMeter(clock);
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new DefaultBridge({
     ...networkOptions,
@@ -347,6 +349,7 @@ export async function openAgentComponents(
       engine,
       stateDir,
       ports: (until) => samplePorts({ counters: bridge.counters, engine }, until),
+      traffic,
       clock,
     }),
     files,

@@ -9,6 +9,7 @@ import type { ContainerView, Engine, EngineContainer } from "../engine/types.ts"
 import { sampleContainer } from "./container-sample.ts";
 import { sampleHost } from "./host-sample.ts";
 import { Meters } from "./meters.ts";
+import type { TrafficMeter } from "./traffic-meter.ts";
 import type { DetailedSample, PortSample, Sampler } from "./types.ts";
 
 const CONTAINERS_A_TURN = 20;
@@ -19,6 +20,7 @@ export interface SamplerOptions {
   readonly engine: Pick<Engine, "list">;
   readonly stateDir: string;
   readonly ports: (signal: AbortSignal) => Promise<readonly PortSample[]>;
+  readonly traffic: Pick<TrafficMeter, "sample">;
   /** Makes frequent sampling cheaper. */
   readonly keepsFilesOpen?: boolean;
   readonly clock: Clock;
@@ -31,12 +33,13 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
   return {
     async sample(signal) {
       const time = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
+      const router = options.traffic.sample();
       const [host, ports, containers] = await Promise.all([
         sampleHost(stateDir),
         options.ports(signal),
         sampleContainers(options, meters, signal),
       ]);
-      return { ...time, host, containers, ports };
+      return { ...time, host, containers, ports, router };
     },
   };
 }

@@ -59,6 +59,30 @@ export interface PortSample {
   readonly sentBytes: number;
 }
 
+/** The requests that this node's router received for a service, wherever its tasks run. */
+export interface ServiceTraffic {
+  readonly name: string;
+  readonly requests: number;
+  readonly errors: number;
+  /** Not a counter. */
+  readonly open: number;
+  /** By bucket, as in TrafficSample. */
+  readonly latencyCounts: readonly number[];
+}
+
+export interface TrafficCounters {
+  /** When the router measured them. */
+  readonly monotonicMs: number;
+  /** By service ID. */
+  readonly services: ReadonlyMap<string, ServiceTraffic>;
+}
+
+/** The counters after the router's last two measurements. */
+export interface RouterSample {
+  readonly latest: TrafficCounters;
+  readonly previous: TrafficCounters | undefined;
+}
+
 export interface HostSample {
   readonly cpus: number;
   /** Busy time, summed over all CPUs. */
@@ -77,6 +101,7 @@ export interface NodeSample<Container = ContainerSample> {
   /** Running containers only. */
   readonly containers: readonly Container[];
   readonly ports: readonly PortSample[];
+  readonly router?: RouterSample | undefined;
 }
 
 export interface Sampler<Container = ContainerSample> {

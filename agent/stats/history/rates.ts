@@ -3,6 +3,7 @@
 import { type Figures, Usage } from "../../../proto/gen/figures.ts";
 import { totalUsage, sumsByName } from "../../../proto/model/monitoring/stats.ts";
 import type { ContainerSample, PortSample, Run, Span } from "../types.ts";
+import { trafficBetween } from "./traffic-rates.ts";
 
 const US_A_SECOND = 1_000_000;
 
@@ -48,7 +49,12 @@ export function statsBetween({ before, after }: Span, ended: readonly Run[], tas
       Usage.create({ name: port.serviceName, connections: rate(port.connections, counted.get(portKey(port))) }),
     )
     .filter(({ connections }) => connections > 0);
-  const all = [...containers.map(({ usage }) => usage), ...ended.map(usedBy), ...ports];
+  const all = [
+    ...containers.map(({ usage }) => usage),
+    ...ended.map(usedBy),
+    ...ports,
+    ...trafficBetween({ before, after }),
+  ];
   const { host } = after;
   return {
     atMs: before.atMs,

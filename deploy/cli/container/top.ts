@@ -14,7 +14,11 @@ export function addTop(command: Command, context: Context): void {
     command
       .argument("[container]")
       .option("--no-stream", "Print nodes and services once and exit")
-      .option("--sort <string>", "Sort nodes and services by cpu (default), memory or connections", parseSort);
+      .option(
+        "--sort <string>",
+        "Sort nodes and services by cpu (default), memory, connections, requests, errors or latency",
+        parseSort,
+      );
   command
     .argument("[arg...]", "Options for ps")
     .action(async (ref: string | undefined, words: readonly string[], flags: TopFlags) => {

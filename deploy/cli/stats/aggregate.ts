@@ -40,7 +40,10 @@ export async function fetchStats(
     const shares = parts.flatMap((part) => sumsByName([part.node ?? Usage.create()], part.count / count));
     return { atMs, node, usage: { ...totalUsage(shares), name: node.name } };
   });
-  const idle = messages.flatMap(({ services }) => services).map((name) => Usage.create({ name }));
+  const routed = new Set(messages.flatMap(({ routedServices }) => routedServices));
+  const idle = messages
+    .flatMap(({ services }) => services)
+    .map((name) => Usage.create({ name, traffic: routed.has(name) ? {} : undefined }));
   const services = [...Map.groupBy(steps, ({ atMs }) => atMs)].flatMap(([atMs, ofNodes]) => {
     // A node that was up for half of a step contributes half. Otherwise a task that moved would count twice.
     const whole = Math.max(...ofNodes.map(({ count }) => count));

@@ -5,23 +5,35 @@ import type { Usage } from "../../../proto/gen/figures.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
 import type { StatsEntry } from "./aggregate.ts";
+import { TRAFFIC_COLUMNS, trafficRow } from "./traffic.ts";
 
 /** The columns after the name, most important first. */
-export const SERVICE_COLUMNS: Columns = [
+const MAIN_COLUMNS: Columns = [
   ["TASKS", "Tasks"],
   ["CPU %", "CPUPerc"],
   ["MEM USAGE / LIMIT", "MemUsage"],
+];
+const IO_COLUMNS: Columns = [
   ["CONN/s", "Connections"],
   ["NET I/O per s", "NetIO"],
   ["BLOCK I/O per s", "BlockIO"],
 ];
-export const NODE_COLUMNS: Columns = [...SERVICE_COLUMNS, ["DISK %", "DiskPerc"]];
+export const NODE_COLUMNS: Columns = [...MAIN_COLUMNS, ...IO_COLUMNS, ["DISK %", "DiskPerc"]];
 
 const NONE = "--";
 
-/** Formats a service or one of its tasks. Connections are not counted per task. */
-export function serviceRow({ node, usage }: StatsEntry): Row {
-  return { ...usageRow(usage), Node: node?.name ?? "", ...(node && { Connections: NONE }) };
+export function serviceColumns(withTraffic: boolean): Columns {
+  return [...MAIN_COLUMNS, ...(withTraffic ? TRAFFIC_COLUMNS : []), ...IO_COLUMNS];
+}
+
+/** Formats a service or one of its tasks. Connections and requests are not counted per task. */
+export function serviceRow({ node, usage }: StatsEntry, withTraffic: boolean): Row {
+  return {
+    ...usageRow(usage),
+    Node: node?.name ?? "",
+    ...(node && { Connections: NONE }),
+    ...(withTraffic && trafficRow(usage.traffic)),
+  };
 }
 
 export function nodeRow({ node, usage }: StatsEntry): Row {

@@ -10,7 +10,8 @@ import { CLEAR_SCREEN } from "../screen.ts";
 import { type ClusterStats, fetchStats, sortEntries } from "./aggregate.ts";
 import { pollStats } from "./live.ts";
 import { type RangeFlags, rangeOf } from "./range.ts";
-import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
+import { NODE_COLUMNS, nodeRow, serviceColumns, serviceRow } from "./rows.ts";
+import { showsTraffic } from "./traffic.ts";
 
 export interface StatsFlags extends RangeFlags {
   readonly format?: string;
@@ -65,12 +66,18 @@ async function showHistory(context: Context, found: ClusterStats, query: StatsQu
 function tableOf(found: ClusterStats, { flags, kind, refs }: StatsQuery, nowMs?: number): string {
   const isNodes = kind === "node";
   const entries = isNodes ? found.nodes : sortEntries([...found.services, ...found.tasks]);
+  const withTraffic = showsTraffic(found.services, flags.format);
   const rows = entries.map((entry) => ({
-    ...(isNodes ? nodeRow : serviceRow)(entry),
+    ...(isNodes ? nodeRow(entry) : serviceRow(entry, withTraffic)),
     Time: printTimestamp(nowMs ?? entry.atMs),
   }));
   const time: Columns = nowMs === undefined ? [["TIME", "Time"]] : [];
   const node: Columns = nowMs !== undefined && !isNodes && refs.length > 0 ? [["NODE", "Node"]] : [];
-  const columns: Columns = [...time, ["NAME", "Name"], ...node, ...(isNodes ? NODE_COLUMNS : SERVICE_COLUMNS)];
+  const columns: Columns = [
+    ...time,
+    ["NAME", "Name"],
+    ...node,
+    ...(isNodes ? NODE_COLUMNS : serviceColumns(withTraffic)),
+  ];
   return formatList({ rows, columns, id: "Name" }, flags);
 }

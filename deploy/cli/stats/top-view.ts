@@ -6,12 +6,12 @@ import { totalUsage } from "../../../proto/model/monitoring/stats.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import type { StatsEntry, ClusterStats } from "./aggregate.ts";
-import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
+import { NODE_COLUMNS, nodeRow, serviceColumns, serviceRow } from "./rows.ts";
 import { type Sort, SORT_VALUES } from "./sort.ts";
+import { showsTraffic } from "./traffic.ts";
 
 type Size = Readonly<Record<"columns" | "rows", number>>;
 
-const KEYS = "Sort: c CPU, m memory, n connections. q quits.";
 const WARNINGS_MAX = 3;
 
 /**
@@ -30,14 +30,16 @@ export function topLines(
     found.warnings.map((each) => `warning: ${sanitizeLine(each)}`),
     WARNINGS_MAX,
   );
+  const withTraffic = showsTraffic(found.services);
+  const keys = `Sort: c CPU, m memory, n connections${withTraffic ? ", r requests, e errors, l latency" : ""}. q quits.`;
   const head = [
     `${printTimestamp(nowMs)}   Nodes: ${found.nodes.length}   Services: ${found.services.length}   Tasks: ${tasks}   By: ${sort}`,
-    ...(size === undefined ? [] : [KEYS, ...warnings]),
+    ...(size === undefined ? [] : [keys, ...warnings]),
   ];
   const nodes = narrowed(sorted(found.nodes).map(nodeRow), [nameColumn("NODE", columns), ...NODE_COLUMNS], columns);
   const services = narrowed(
-    sorted(found.services).map(serviceRow),
-    [nameColumn("SERVICE", columns), ...SERVICE_COLUMNS],
+    sorted(found.services).map((entry) => serviceRow(entry, withTraffic)),
+    [nameColumn("SERVICE", columns), ...serviceColumns(withTraffic)],
     columns,
   );
   const room = rows - head.length - 2;

@@ -16,7 +16,15 @@ export interface TopFlags {
 }
 
 const REQUEST = { withServices: true };
-const SORT_KEYS: Readonly<Record<string, Sort>> = { c: "cpu", p: "cpu", m: "memory", n: "connections" };
+const SORT_KEYS: Readonly<Record<string, Sort>> = {
+  c: "cpu",
+  p: "cpu",
+  m: "memory",
+  n: "connections",
+  r: "requests",
+  e: "errors",
+  l: "latency",
+};
 /** Includes Ctrl-C and Ctrl-D. */
 const QUIT_KEYS = ["q", "\x03", "\x04"];
 

@@ -12,6 +12,7 @@ import type { MetricsAddr } from "./address.ts";
 import { ContainerLabels } from "./container-labels.ts";
 import { containerFamilies } from "./containers.ts";
 import { imageFamilies, hostFamilies, portFamilies, processFamilies } from "./host.ts";
+import { routeFamilies } from "./routes.ts";
 import { MetricsServer } from "./server.ts";
 
 interface MetricsDeps {
@@ -35,6 +36,7 @@ export async function openMetrics(
       ...(node.membership === undefined ? [] : await memberFamilies(node.membership, signal)),
       ...hostFamilies(sample.host),
       ...portFamilies(sample.ports),
+      ...routeFamilies(sample.router),
       ...(await imageFamilies(components.images)),
       ...(await processFamilies()),
       ...components.redis.metrics(),

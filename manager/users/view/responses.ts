@@ -2,7 +2,7 @@
 
 import { defined } from "../../../proto/base/assert.ts";
 import type * as Control from "../../../proto/gen/control.ts";
-import type { Figures, StatsMessage, Usage } from "../../../proto/gen/figures.ts";
+import type { Figures, StatsMessage, Traffic, Usage } from "../../../proto/gen/figures.ts";
 import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
 import { type Service, Task } from "../../../proto/gen/objects.ts";
 import type { DeploymentProgress } from "../../../proto/gen/stacks.ts";
@@ -122,10 +122,13 @@ const usage = maskOf<Usage>()(
     ...(["name", "tasks", "cpus", "cpusTotal", "memoryBytes", "memoryLimitBytes", "received", "sent"] as const),
     ...(["read", "written", "connections", "diskUsedBytes", "diskBytes"] as const),
   ],
-  {},
+  { traffic: maskOf<Traffic>()(["requests", "errors", "latencies"], {}) },
 );
 
-const stats = maskOf<StatsMessage>()(["nodeId", "nodeName", "oldestMs", "services", "unknownServices"], {
-  figures: each(maskOf<Figures>()(["atMs", "count"], { node: usage, services: each(usage), tasks: each(usage) })),
-  warning: withoutCause,
-});
+const stats = maskOf<StatsMessage>()(
+  ["nodeId", "nodeName", "oldestMs", "services", "routedServices", "unknownServices"],
+  {
+    figures: each(maskOf<Figures>()(["atMs", "count"], { node: usage, services: each(usage), tasks: each(usage) })),
+    warning: withoutCause,
+  },
+);

@@ -28,6 +28,10 @@ export function counter(name: `${string}_total`, help: string, points: Points): 
   return { ...gauge(name, help, points), type: "counter" };
 }
 
+export function histogram(name: `${string}_seconds`, help: string, points: readonly MetricPoint[]): MetricFamily {
+  return { name, type: "histogram", help, points };
+}
+
 const BOUNDS_MS = [0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, Infinity];
 
 /** A histogram of durations. */
@@ -47,12 +51,12 @@ export class DurationHistogram {
       return { suffix: "_bucket", labels: { le: boundText(boundMs / 1000) }, value: count };
     });
     points.push({ suffix: "_count", value: this.#count }, { suffix: "_sum", value: this.#sumMs / 1000 });
-    return { name, type: "histogram", help, points };
+    return histogram(name, help, points);
   }
 }
 
 /** Formats a bucket limit in OpenMetrics' canonical form: "0.5", "1.0", "+Inf". */
-function boundText(seconds: number): string {
+export function boundText(seconds: number): string {
   if (seconds === Infinity) return "+Inf";
   return Number.isInteger(seconds) ? seconds.toFixed(1) : String(seconds);
 }

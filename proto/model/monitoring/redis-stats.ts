@@ -3,14 +3,16 @@
 
 import { type Figures, type FiguresOpen, Usage } from "../../gen/figures.ts";
 import type { RedisRecord, StoredRedisRecord, Series } from "../redis/sink.ts";
+import { LATENCY_BOUNDS_MS } from "../routes/latency.ts";
 import { OTHER_SERVICES } from "./stats.ts";
+import { hasTraffic } from "./traffic.ts";
 
 /** Its records have the fields `id` and `name`. */
 export const NODE_LIST: Series = { topic: "figures", part: "nodes" };
 export const LISTING_INTERVAL_MS = 3_600_000;
 
 const SERVICE = "service:";
-/** The order of the numbers in a field. Append new ones at the end. */
+/** The order of the numbers in a field. Requests, errors and the latency buckets follow, then any new ones. */
 const NUMBERS = [
   "tasks",
   "cpus",
@@ -25,6 +27,7 @@ const NUMBERS = [
   "diskUsedBytes",
   "diskBytes",
 ] as const;
+const TRAFFIC_NUMBERS = 2 + LATENCY_BOUNDS_MS.length + 1;
 const decoder = new TextDecoder();
 
 export function minuteSeries(nodeId: string): Series {
@@ -56,14 +59,21 @@ export function nodeFromListing({ fields }: StoredRedisRecord): { readonly id: s
 
 /** Omits trailing zeros. */
 function printUsage(usage: Usage): string {
-  return NUMBERS.map((field) => Number(usage[field].toPrecision(6)))
+  const { errors = 0, latencies = [], requests = 0 } = usage.traffic ?? {};
+  return [...NUMBERS.map((field) => usage[field]), requests, errors, ...latencies]
+    .map((number) => Number(number.toPrecision(6)))
     .join(" ")
     .replace(/( 0)+$/, "");
 }
 
 function parseUsage(name: string, text: Uint8Array | undefined): Usage {
-  const numbers = decoder.decode(text).split(" ", NUMBERS.length);
+  const numbers = decoder
+    .decode(text)
+    .split(" ", NUMBERS.length + TRAFFIC_NUMBERS)
+    .map((word) => Number(word) || 0);
   const usage = { ...Usage.create({ name }) };
-  for (const [at, field] of NUMBERS.entries()) usage[field] = Number(numbers[at]) || 0;
-  return usage;
+  for (const [at, field] of NUMBERS.entries()) usage[field] = numbers[at] ?? 0;
+  const [requests = 0, errors = 0, ...latencies] = numbers.slice(NUMBERS.length);
+  const traffic = { requests, errors, latencies };
+  return hasTraffic(traffic) ? { ...usage, traffic } : usage;
 }

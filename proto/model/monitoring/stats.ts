@@ -1,6 +1,7 @@
 // Stats arithmetic shared by nodes, managers and the CLI: sums, averages per step, and response limits.
 
 import { type Figures, type FiguresOpen, type FiguresRange, Usage } from "../../gen/figures.ts";
+import { addTraffic } from "./traffic.ts";
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
@@ -34,6 +35,7 @@ export class UsageSums {
     sum.cpusTotal += usage.cpusTotal * weight;
     sum.diskUsedBytes += usage.diskUsedBytes * weight;
     sum.diskBytes += usage.diskBytes * weight;
+    if (usage.traffic !== undefined) sum.traffic = addTraffic(sum.traffic, usage.traffic, weight);
   }
 
   all(): readonly Usage[] {
@@ -56,9 +58,12 @@ export function busiestServices(services: readonly Usage[], max: number): readon
   if (services.length <= max) return services;
   const all = totalUsage(services);
   const fields = ["cpus", "memoryBytes", "connections", "received", "sent", "read", "written"] as const;
-  const ranked = services
-    .map((usage) => ({ usage, share: Math.max(...fields.map((field) => usage[field] / all[field] || 0)) }))
-    .sort((a, b) => b.share - a.share);
+  const shareOf = (usage: Usage): number =>
+    Math.max(
+      ...fields.map((field) => usage[field] / all[field] || 0),
+      (usage.traffic?.requests ?? 0) / (all.traffic?.requests ?? 0) || 0,
+    );
+  const ranked = services.map((usage) => ({ usage, share: shareOf(usage) })).sort((a, b) => b.share - a.share);
   return sumsByName(ranked.map(({ usage }, rank) => (rank < max - 1 ? usage : { ...usage, name: OTHER_SERVICES })));
 }
 

@@ -25,3 +25,9 @@ export function latencyQuantileMs(counts: readonly number[], quantile: number): 
   }
   return lowerMs;
 }
+
+/** "2.5ms", "48ms", "1.2s". An estimate at the last bound stands for anything slower: ">10s". */
+export function latencyText(ms: number): string {
+  const text = ms < 999.5 ? `${Number(ms.toFixed(ms < 10 ? 1 : 0))}ms` : `${Number((ms / 1_000).toFixed(1))}s`;
+  return ms === LATENCY_BOUNDS_MS.at(-1) ? `>${text}` : text;
+}
