@@ -64,6 +64,7 @@ import { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./backup/restore.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
+import { DashboardRoute } from "./routing/dashboard-route.ts";
 import { UserDirectory } from "./users/directory.ts";
 
 /** Log entries between snapshots, as in SwarmKit. */
@@ -88,6 +89,7 @@ export class Manager implements GroupManager {
   readonly history: History;
   readonly queries: HistoryQueries;
   readonly users: UserDirectory;
+  readonly dashboardRoute: DashboardRoute;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
@@ -126,6 +128,7 @@ export class Manager implements GroupManager {
     this.alerts = post && new Alerts({ ...options, store, post, logger: options.logger.child("alerts") });
     this.#leadership = leadership;
     this.users = new UserDirectory({ ...options, store, catchUp: (signal) => this.#catchUp(signal) });
+    this.dashboardRoute = new DashboardRoute(store);
     const onRoles = (listener: () => void): (() => void) =>
       store.subscribe(({ events }) => {
         const changes = (event: StoreEvent): boolean =>

@@ -20,6 +20,7 @@ import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
+import type { DashboardRoute } from "./routing/dashboard-route.ts";
 import type { UserDirectory } from "./users/directory.ts";
 
 export interface GroupManagerOptions {
@@ -106,6 +107,7 @@ export interface GroupManager extends EventSource {
   readonly history: History;
   readonly queries: HistoryQueries;
   readonly users: UserDirectory;
+  readonly dashboardRoute: DashboardRoute;
   /**
    * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
    * manager.

@@ -2,6 +2,7 @@
 // code is loaded lazily here, so workers use less memory.
 
 import { rm } from "node:fs/promises";
+import type { Socket } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import type { AgentComponents, NodeIdentity } from "../../agent/index.ts";
@@ -15,7 +16,7 @@ import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
-import { TeamDashboard } from "./dashboard/team-dashboard.ts";
+import { DashboardSwitch } from "./dashboard/dashboard-switch.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
 import type { RemoteApi } from "./remote/api.ts";
@@ -37,8 +38,8 @@ const LEADERSHIP_TRANSFER_MS = 2_000;
 
 export class ManagerServer {
   readonly manager: GroupManager;
-  /** Undefined without --dashboard-addr. */
-  readonly dashboard: TeamDashboard | undefined;
+  /** Undefined in a daemon that serves no API. */
+  readonly dashboard: DashboardSwitch | undefined;
   readonly #server: RpcServer;
   readonly #group: Group = new Group(new AbortController().signal);
   readonly #unsubscribe: () => void;
@@ -153,7 +154,7 @@ interface Listener {
   /** Serves the manager to nodes and users. */
   serve(manager: GroupManager): void;
   /** Available after `serve`. */
-  dashboard(): TeamDashboard | undefined;
+  dashboard(): DashboardSwitch | undefined;
   /** Unsubscribes from certificate renewals, and disconnects users. */
   forget(): void;
 }
@@ -163,16 +164,21 @@ function createListener({ addresses, api, clock, identity, logger, options, rand
   const unsubscribe = identity.onChange(() => credentials.reload());
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
   let port: ClusterPort | undefined;
-  let dashboard: TeamDashboard | undefined;
+  let dashboard: DashboardSwitch | undefined;
   const route: RouteConnection = (socket, toNodes) => (port === undefined ? toNodes() : port.route(socket, toNodes));
   const serve = (manager: GroupManager): void => {
     manager.register(server);
     if (api === undefined) return;
     const proven = (peer: string): void => server.proven(peer);
     const hosts = ownHosts(addresses);
-    port = new ClusterPort({ api, manager, proven, clock, hosts, logger: logger.child("users") });
-    if (options.dashboard === undefined) return;
-    dashboard = new TeamDashboard({
+    const toDashboard = (socket: Socket): void => {
+      if (dashboard?.current === undefined) socket.destroy();
+      else dashboard.current.acceptRouter(socket);
+    };
+    port = new ClusterPort({ api, manager, proven, toDashboard, clock, hosts, logger: logger.child("users") });
+    dashboard = new DashboardSwitch({
+      route: manager.dashboardRoute,
+      nodeId: manager.nodeId,
       flags: options.dashboard,
       ownHosts: hosts,
       directory: manager.users,

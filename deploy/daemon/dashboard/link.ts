@@ -19,7 +19,7 @@ export async function createDashboardLink(
   if (dashboard === undefined)
     throw new SwarmError(
       "FailedPrecondition",
-      `manager ${hostname()} does not serve the dashboard: start its daemon with --dashboard-addr`,
+      `manager ${hostname()} does not serve the dashboard: start its daemon with --dashboard-addr, or run \`tsswarm swarm update --dashboard-route HOST\``,
     );
   return dashboard.link(caller, signal);
 }

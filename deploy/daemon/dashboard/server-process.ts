@@ -17,6 +17,8 @@ const HEAP_MIB_MAX = 1_024;
 /** A process that is silent for this long counts as hung. */
 const REPLY_MS = 30_000;
 const TEXT_LENGTH_MAX = 2_000;
+/** Connections from routers that the process has not taken yet. */
+const QUEUED_MAX = 256;
 
 export interface ServerProcessOptions {
   readonly clock: Clock;
@@ -33,6 +35,7 @@ export class ServerProcess {
   readonly #listening = Promise.withResolvers<undefined>();
   readonly #replies = new Map<number, (text: string) => void>();
   #lastId = 0;
+  #queued = 0;
 
   /** Throws the system's error if no process can be created. */
   constructor(options: ServerProcessOptions) {
@@ -63,6 +66,18 @@ export class ServerProcess {
     if (this.signal.aborted) socket?.destroy();
     // If sending fails, the process has exited, which is reported separately.
     else this.#child.send(message, socket, () => socket?.destroy());
+  }
+
+  acceptRouter(socket: Socket, hello: string): void {
+    if (this.#queued >= QUEUED_MAX || this.signal.aborted) {
+      socket.destroy();
+      return;
+    }
+    this.#queued++;
+    this.#child.send({ type: "router", hello } satisfies DaemonMessage, socket, () => {
+      this.#queued--;
+      socket.destroy();
+    });
   }
 
   async request(

@@ -1,5 +1,6 @@
-// Keeps the dashboard's process running while this node is a manager, supplies its certificate, and issues sign-in links.
+// Keeps the dashboard's process running with one set of settings, supplies its certificate, and issues sign-in links.
 
+import type { Socket } from "node:net";
 import type { GroupManager } from "../../../manager/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
@@ -17,7 +18,7 @@ import { readCertificate } from "./checks.ts";
 import { Connector } from "./connector.ts";
 import type { DashboardOptions } from "./options.ts";
 import { ServerProcess } from "./server-process.ts";
-import { hostsOf, settingsOf } from "./settings.ts";
+import { hostsOf } from "./settings.ts";
 import { Tickets } from "./tickets.ts";
 
 /** The interval for checking credentials and the process. Neither an expiry nor a Raft snapshot is an event. */
@@ -29,8 +30,9 @@ const STABLE_MS = 60_000;
 const LINK_WAIT_MS = 15_000;
 
 export interface TeamDashboardOptions {
-  readonly flags: DashboardOptions;
-  readonly ownHosts: readonly string[];
+  readonly settings: Settings;
+  readonly files: DashboardOptions["files"];
+  readonly route: Pick<GroupManager["dashboardRoute"], "identity">;
   readonly directory: Pick<GroupManager["users"], "browserIdentity" | "find">;
   readonly users: Pick<UserAdmission, "accept" | "authenticate">;
   readonly clock: Clock;
@@ -42,19 +44,20 @@ export interface TeamDashboardOptions {
 interface Run {
   readonly server: ServerProcess;
   readonly tickets: Tickets;
-  certificate: Certificate;
+  certificate: Certificate | undefined;
 }
 
 export class TeamDashboard {
   readonly #options: TeamDashboardOptions;
   readonly #settings: Settings;
   #ready = Promise.withResolvers<Run>();
+  #server: ServerProcess | undefined;
   #problem = "it is starting";
   #certificateProblem = "";
 
   constructor(options: TeamDashboardOptions) {
     this.#options = options;
-    this.#settings = settingsOf(options.flags, options.ownHosts);
+    this.#settings = options.settings;
   }
 
   /** Rejects only when the signal aborts, or for a bug. */
@@ -75,7 +78,7 @@ export class TeamDashboard {
 
   /** `caller` must have been authenticated. Waits for a process that is starting. Throws Unavailable. */
   async link(caller: UserCaller, parent: AbortSignal): Promise<CreateDashboardLinkResponse> {
-    const { clock, flags } = this.#options;
+    const { clock, files } = this.#options;
     const deadline = { clock, ms: LINK_WAIT_MS, what: "starting the dashboard", parent };
     const run = await withDeadline(deadline, (signal) => abortable(this.#ready.promise, signal)).catch(
       (cause: unknown) => {
@@ -88,17 +91,28 @@ export class TeamDashboard {
     );
     await this.#renew(run);
     const url = await run.server.request({ type: "link", ticket: run.tickets.issue(caller) });
-    if (!url.startsWith(`${this.#settings.origins[0]}/`))
-      throw new SwarmError("Internal", "the dashboard returned a link to another site");
-    return { url, usesUserCa: flags.files === undefined };
+    const { entry, origins } = this.#settings;
+    if (!url.startsWith(`${entry}#`)) throw new SwarmError("Internal", "the dashboard returned a link to another site");
+    return { url, usesUserCa: files === undefined && origins.includes(new URL(entry).origin) };
+  }
+
+  /** Passes on a router's connection, whose TLS handshake has not been answered. */
+  acceptRouter(socket: Socket): void {
+    const hello = (socket.read() as Buffer | null)?.toString("base64") ?? "";
+    if (this.#server === undefined) socket.destroy();
+    else this.#server.acceptRouter(socket, hello);
   }
 
   /** Runs one process until it fails. */
   async #serve(parent: AbortSignal): Promise<void> {
-    const { clock, directory, logger, users } = this.#options;
+    const { clock, directory, logger, route, users } = this.#options;
+    const settings = this.#settings;
     let certificate: Certificate | undefined;
     // There is no user CA before the first user, and then nobody can sign in either.
-    while ((certificate = await this.#certificate()) === undefined) await clock.sleep(CHECK_MS, parent);
+    while (settings.listen !== undefined && (certificate = await this.#certificate()) === undefined)
+      await clock.sleep(CHECK_MS, parent);
+    const own = settings.routeOrigins.length === 0 ? undefined : await route.identity();
+    const routerTls = own && { cert: own.certPem, key: own.keyPem, ca: own.caPem };
     parent.throwIfAborted();
     const tickets = new Tickets({ clock, find: (keyHash) => directory.find(keyHash) });
     const connector = new Connector(users, tickets);
@@ -110,11 +124,13 @@ export class TeamDashboard {
     const stop = (): void => server.kill("the dashboard was stopped");
     parent.addEventListener("abort", stop, { once: true });
     try {
-      await server.start({ type: "start", settings: this.#settings, tls: certificate });
-      logger.info("serving the dashboard", { url: this.#settings.origins[0] ?? "" });
+      await server.start({ type: "start", settings, tls: certificate, routerTls });
+      this.#server = server;
+      logger.info("serving the dashboard", { url: new URL(settings.entry).origin });
       await this.#watch({ server, tickets, certificate });
       server.signal.throwIfAborted();
     } finally {
+      this.#server = undefined;
       parent.removeEventListener("abort", stop);
       stop();
     }
@@ -143,7 +159,7 @@ export class TeamDashboard {
     try {
       const tls = await this.#certificate();
       this.#certificateProblem = "";
-      if (tls === undefined || tls.cert === run.certificate.cert) return;
+      if (tls === undefined || tls.cert === run.certificate?.cert) return;
       run.certificate = tls;
       run.server.send({ type: "certificate", tls });
       logger.info("replaced the dashboard's certificate");
@@ -156,8 +172,9 @@ export class TeamDashboard {
   }
 
   async #certificate(): Promise<Certificate | undefined> {
-    const { directory, flags } = this.#options;
-    if (flags.files !== undefined) return readCertificate(flags.files);
+    const { directory, files } = this.#options;
+    if (this.#settings.listen === undefined) return undefined;
+    if (files !== undefined) return readCertificate(files);
     const identity = await directory.browserIdentity(hostsOf(this.#settings));
     return identity && { cert: identity.certPem, key: identity.keyPem };
   }

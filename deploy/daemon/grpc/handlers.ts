@@ -68,7 +68,7 @@ export function localHandlers(
       return {};
     },
     readAudit: (request) => audit.read(request),
-    createDashboardLink: (_request, context) => createDashboardLink(node.membership?.dashboard, context),
+    createDashboardLink: (_request, context) => createDashboardLink(node.membership?.dashboard?.current, context),
     openPast: (request, context) => node.manager().queries.openPast(request, context),
     readPast: (request, context) => node.manager().queries.readPast(request, context),
     diffPast: (request, context) => node.manager().queries.diffPast(request, context),

@@ -1,10 +1,12 @@
 // Shares a manager's cluster port between nodes and users. Nodes of every release send the TLS server name
-// "swarm-manager". While the cluster has users, all other connections go to the users' TLS server.
+// "swarm-manager". While the cluster has users, routers reach the dashboard with "swarm-dashboard", and all other
+// connections go to the users' TLS server.
 
 import type { Socket } from "node:net";
 import type { GroupManager } from "../../../manager/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { DASHBOARD_SERVER_NAME } from "../../../proto/model/routes/dashboard.ts";
 import { ROLE_UNITS } from "../../../proto/rpc/tls.ts";
 import { peekServerName } from "./client-hello.ts";
 import { Pacer } from "./pacer.ts";
@@ -22,6 +24,7 @@ export interface ClusterPortOptions extends UserServerOptions {
   };
   /** This manager's addresses, for its certificate. */
   readonly hosts: readonly string[];
+  readonly toDashboard: (socket: Socket) => void;
 }
 
 export class ClusterPort {
@@ -63,6 +66,10 @@ export class ClusterPort {
     const name = await peekServerName(socket).finally(cancel);
     const side = name === ROLE_UNITS.manager ? "nodes" : "users";
     const hasTurn = name !== undefined && (await this.#pacers[side].turn(source, closed.signal));
+    if (hasTurn && name === DASHBOARD_SERVER_NAME) {
+      this.#options.toDashboard(socket);
+      return;
+    }
     const identity = hasTurn && side === "users" ? await manager.users.serverIdentity(hosts) : undefined;
     if (!hasTurn || socket.destroyed) socket.destroy();
     else if (identity === undefined) toNodes();

@@ -10,15 +10,16 @@ import { TicketHolder } from "./ticket-holder.ts";
 
 // A failure to send means that the daemon is gone, which ends this process.
 const send = (message: ServerMessage): void => void process.send?.(message, () => undefined);
-let running: { readonly dashboard: Dashboard; readonly tickets: TicketHolder } | undefined;
+let running: { readonly dashboard: Dashboard; readonly tickets: TicketHolder; readonly entry: string } | undefined;
 
-async function start({ settings, tls }: Extract<DaemonMessage, { type: "start" }>): Promise<void> {
+async function start({ routerTls, settings, tls }: Extract<DaemonMessage, { type: "start" }>): Promise<void> {
   yieldToDaemon();
   await exitWithParent();
-  const dashboard = await openDashboard({ listen: settings.listen, origins: settings.origins, tls });
+  const { entry, listen, origins, routeOrigins } = settings;
+  const dashboard = await openDashboard({ listen, origins: [...origins, ...routeOrigins], tls, routerTls });
   // No request is read before this, because the event loop has not polled since the server began to listen.
   dropRoot();
-  running = { dashboard, tickets: new TicketHolder(settings.cluster, send) };
+  running = { dashboard, entry, tickets: new TicketHolder(settings.cluster, send) };
   send({ type: "listening" });
 }
 
@@ -30,10 +31,13 @@ function receive(message: DaemonMessage, socket: Socket | undefined): void {
   else if (running === undefined) throw new Error(`the daemon sent "${message.type}" before the server listened`);
   else if (message.type === "ping") send({ type: "reply", id: message.id, text: "" });
   else if (message.type === "certificate") running.dashboard.setCertificate(message.tls);
-  else if (message.type === "revoke") running.tickets.revoke(message);
-  else if (message.type === "link")
-    send({ type: "reply", id: message.id, text: running.dashboard.link(running.tickets.accessOf(message.ticket)) });
-  else running.tickets.settle(message, socket);
+  else if (message.type === "router") {
+    if (socket !== undefined) running.dashboard.acceptRouter(socket, Buffer.from(message.hello, "base64"));
+  } else if (message.type === "revoke") running.tickets.revoke(message);
+  else if (message.type === "link") {
+    const text = running.dashboard.link(running.tickets.accessOf(message.ticket), running.entry);
+    send({ type: "reply", id: message.id, text });
+  } else running.tickets.settle(message, socket);
 }
 
 process.on("disconnect", () => process.exit(0));

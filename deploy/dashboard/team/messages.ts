@@ -11,15 +11,29 @@ export interface Certificate {
 }
 
 export interface Settings {
-  readonly listen: { readonly host: string; readonly port: number };
-  /** Links use the first. */
+  /** Undefined if only routers reach the dashboard. */
+  readonly listen: { readonly host: string; readonly port: number } | undefined;
+  /** Those of the listener, which its certificate must name. */
   readonly origins: readonly string[];
+  /** Empty without a route. */
+  readonly routeOrigins: readonly string[];
+  /** What links start with: one of the origins, and a path. */
+  readonly entry: string;
   /** For the page's header. */
   readonly cluster: string;
 }
 
 export type DaemonMessage =
-  | { readonly type: "start"; readonly settings: Settings; readonly tls: Certificate }
+  | {
+      readonly type: "start";
+      readonly settings: Settings;
+      /** For the listener. */
+      readonly tls: Certificate | undefined;
+      /** For routers, which must present the certificate `ca`. */
+      readonly routerTls: (Certificate & { readonly ca: string }) | undefined;
+    }
+  /** Comes with a router's socket. `hello` has the bytes that the daemon read from it, in Base64. */
+  | { readonly type: "router"; readonly hello: string }
   | { readonly type: "certificate"; readonly tls: Certificate }
   | { readonly type: "ping"; readonly id: number }
   | { readonly type: "link"; readonly id: number; readonly ticket: string }

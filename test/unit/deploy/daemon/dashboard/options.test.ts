@@ -31,8 +31,24 @@ test("the dashboard is off by default, and its flags must fit together", () => {
     assert.throws(() => parse(line), error, line);
 });
 
+function settings(line: string, routeOrigins: readonly string[] = []) {
+  const sources = { flags: parse(line).dashboard, ownHosts: ["192.0.2.1", "M1"], routeOrigins, nodeId: "n1" };
+  return defined(settingsOf(sources), "the dashboard is on");
+}
+
+test("links use --dashboard-url, then the route, then the manager's address", () => {
+  const route = ["https://dash.example"];
+  assert.equal(settings("+addr :1 +url https://m1.example", route).entry, "https://m1.example/");
+  assert.equal(settings("+addr :1", route).entry, "https://dash.example/.well-known/tsswarm/manager/n1");
+  assert.equal(settings("+addr :1").entry, "https://192.0.2.1:1/");
+  assert.equal(settingsOf({ flags: undefined, ownHosts: ["m1"], routeOrigins: [], nodeId: "n1" }), undefined);
+});
+
+test("the listener's certificate does not name the route's host", () => {
+  assert.deepEqual(hostsOf(settings("+addr :1", ["https://dash.example"])), ["192.0.2.1", "m1"]);
+});
+
 test("links and the certificate use the URL, the listen address or the manager's own names", () => {
-  const settings = (line: string) => settingsOf(defined(parse(line).dashboard, "flags"), ["192.0.2.1", "M1"]);
   assert.deepEqual(settings("+addr 0.0.0.0").origins, ["https://192.0.2.1:7443", "https://m1:7443"]);
   assert.deepEqual(settings("+addr :443").origins, ["https://192.0.2.1", "https://m1"]);
   assert.deepEqual(hostsOf(settings("+addr [2001:db8::1]:1")), ["2001:db8::1", "192.0.2.1", "m1"]);

@@ -74,6 +74,7 @@ export async function openPort(t: TestContext) {
     clock,
     logger,
     hosts: ["127.0.0.1"],
+    toDashboard: (socket) => socket.destroy(),
     proven: (peer) => nodes.proven(peer),
   });
   const own = await ca.certify({ role: "manager" });
