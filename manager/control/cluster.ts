@@ -11,6 +11,7 @@ import { revoked } from "../../proto/model/stored-join-token.ts";
 import { unlessDefault } from "../../proto/model/task/log-driver.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { redactFor } from "./redact.ts";
@@ -69,6 +70,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
     name: after.name || before.name,
     networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
     defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),
+    router: storedRouter(after.router ?? before.router),
     addressPools,
   };
 }

@@ -3,11 +3,12 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
+import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
 import type { FeatureFinder } from "../../proto/model/feature-finder.ts";
 import { features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
+import { storedRouter, withKeptSettings } from "../../proto/model/service/kept-settings.ts";
 
 /** A unary call, or one message of a request stream. */
 interface Call {
@@ -31,6 +32,11 @@ function specsOf({ name, request }: Call): readonly (object | undefined)[] {
   return (request as DeployStackRequest).part?.services.map(({ spec }) => spec) ?? [];
 }
 
+/** An older leader has none of these settings, so a request to remove one loses nothing. */
+function withoutResets(spec: Partial<Pick<ClusterSpec, "router" | "onVolumeUnavailable">>): object {
+  return { ...withKeptSettings(spec, undefined), router: storedRouter(spec.router) };
+}
+
 /** Throws FailedPrecondition if the leader would drop part of the request. */
 export function checkLeaderSupports(
   call: Call,
@@ -40,8 +46,7 @@ export function checkLeaderSupports(
   const kind = KINDS[call.name as keyof ControlService];
   if (kind === undefined) return;
   const unknown = specsOf(call)
-    // An older leader has no volume policy to reset, so a request for the default loses nothing.
-    .flatMap((spec) => finder.in(kind, { spec: spec && mergeVolumePolicy(spec, undefined) }))
+    .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(

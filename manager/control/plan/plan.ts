@@ -10,7 +10,7 @@ import { type NormalizedService, type NormalizedTask, normalizeService } from ".
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
-import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -44,7 +44,7 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const requested = withFileVersions(view, mergeVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
+  const requested = withFileVersions(view, withKeptSettings(checkedSpec(request), before?.spec), before?.spec);
   const mounted = withEffectiveMounts(requested, { before: before?.spec, store: deps.store });
   const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)

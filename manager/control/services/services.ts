@@ -27,7 +27,7 @@ import {
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
 import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
-import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
@@ -66,7 +66,7 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = withEffectiveMounts(mergeVolumePolicy(checkedSpec(request), undefined), {
+  const requested = withEffectiveMounts(withKeptSettings(checkedSpec(request), undefined), {
     before: undefined,
     store: deps.store,
   });

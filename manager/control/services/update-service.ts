@@ -10,7 +10,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -65,7 +65,7 @@ export async function updateService(
         ? rollbackChange(tx, service, request)
         : forward(
             withEffectiveDigest(
-              withEffectiveMounts(mergeVolumePolicy(requested, service.spec), {
+              withEffectiveMounts(withKeptSettings(requested, service.spec), {
                 before: service.spec,
                 store: deps.store,
               }),

@@ -11,7 +11,7 @@ import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { mergeVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
@@ -36,7 +36,7 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack, store } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  const meant = mergeVolumePolicy(labelled(requested.spec, stack), before?.spec);
+  const meant = withKeptSettings(labelled(requested.spec, stack), before?.spec);
   validateServiceSpec(meant);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);

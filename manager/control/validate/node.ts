@@ -11,6 +11,7 @@ import {
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { checkDefaultLog } from "./log.ts";
 import { checkPools } from "./pools.ts";
+import { checkRouter } from "./routes.ts";
 import { checkEnum, checkNumber, fieldError } from "./fields.ts";
 import { checkLabels, checkName } from "./names.ts";
 
@@ -44,6 +45,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   const { EMPTY, WAIT } = VolumePolicy;
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
   checkDefaultLog({ path: "default_log", value: spec.defaultLog });
+  checkRouter(spec.router);
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });

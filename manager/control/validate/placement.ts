@@ -24,7 +24,7 @@ const TEXT_MAX = 512;
 const GENERIC_COUNT_MAX = 1_000_000;
 
 export function checkPlacement({ path, value: placement }: Field<Placement>): void {
-  checkTexts({ path: `${path}.constraints`, value: placement.constraints }, parseConstraint);
+  checkConstraints({ path: `${path}.constraints`, value: placement.constraints });
   checkList({ path: `${path}.preferences`, value: placement.preferences }, LIST_MAX, (preference) => {
     checkText({ path: `${preference.path}.spread`, value: preference.value.spread }, TEXT_MAX);
   });
@@ -32,6 +32,10 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
   checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkPlatform);
   checkEnum({ path: `${path}.strategy`, value: placement.strategy }, Placement_Strategy);
   checkTexts({ path: `${path}.affinities`, value: placement.affinities }, parseAffinity);
+}
+
+export function checkConstraints(field: Field<readonly string[]>): void {
+  checkTexts(field, parseConstraint);
 }
 
 function checkPlatform({ path, value: { architecture, os } }: Field<Platform>): void {

@@ -16,6 +16,7 @@ import { checkMode } from "./mode.ts";
 import { checkSpecLabels, checkName } from "./names.ts";
 import { checkAttachments } from "./attachments.ts";
 import { checkRanges } from "./ranges.ts";
+import { checkRoutes } from "./routes.ts";
 import { checkTask } from "./task.ts";
 import { checkUpdateConfig } from "./update.ts";
 import { type Field, checkEnum, checkList, checkNumber, checkText, checkUnique, fieldError } from "./fields.ts";
@@ -40,6 +41,7 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkTask({ path: "task", value: spec.task });
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
   checkEndpointMode(spec);
+  checkRoutes(spec);
   checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update });
   checkUpdateConfig({ path: "rollback", value: spec.rollback });

@@ -27,6 +27,7 @@ import { REPLICAS, parseServiceMode } from "./mode.ts";
 import { NETWORKS } from "./network.ts";
 import { CONSTRAINTS, GENERIC_RESOURCES, PREFERENCES } from "./placement.ts";
 import { PLAIN_FLAGS } from "./plain-flags.ts";
+import { ROUTES } from "./routes.ts";
 
 const ENTRYPOINT: Flag = {
   flag: "--entrypoint <command>",
@@ -38,7 +39,7 @@ const ENTRYPOINT: Flag = {
 const CUSTOM_FLAGS: {
   readonly [S in keyof Sections]: Readonly<Record<CustomKey<Sections[S]["rows"], "flag">, Flag | ListFlag | "command">>;
 } = {
-  service: { name: "command", mode: "command" },
+  service: { name: "command", mode: "command", routes: ROUTES },
   mode: { replicas: REPLICAS },
   schedule: {},
   task: { forceUpdate: "command", networks: NETWORKS },

@@ -1,0 +1,23 @@
+// The --route flag of services.
+
+import type { RouteConfig } from "../../../../proto/gen/route-specs.ts";
+import { routeName, routesOf } from "../../../../proto/model/routes/routes.ts";
+import { parseRoute, parseRouteName } from "../../../../proto/model/routes/text.ts";
+import type { ListFlag } from "./types.ts";
+
+export const ROUTES: ListFlag<RouteConfig> = {
+  name: "route",
+  type: "route",
+  one: "a route",
+  removedBy: "its first host and its path",
+  help: "Send HTTP and HTTPS requests for a host name to a port of the tasks (HOST[/PATH]:PORT[,OPTION...])",
+  parse: (text) => [parseRoute(text)],
+  get: routesOf,
+  set: (spec, routes) => ({ ...spec, routes: { routes } }),
+  key: routeName,
+  matches: (route, text) => {
+    const { host, path } = parseRouteName(text);
+    return route.hosts[0] === host && route.path === path;
+  },
+  checkRemoval: (text) => void parseRouteName(text),
+};

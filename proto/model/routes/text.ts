@@ -1,0 +1,117 @@
+// The text forms of a route, which flags, stack files and messages share: "shop.example.com/api:8080", and fields such
+// as "host=shop.example.com,port=8080,tls=internal". Fields may also follow the short form.
+
+import { type CsvField, parseCsvFields } from "../../base/csv.ts";
+import { invalid, isSwarmError } from "../../base/errors.ts";
+import { parseDuration, printDuration } from "../../base/units.ts";
+import { RouteConfig, RouteConfig_Http, RouteConfig_Protocol, RouteConfig_Tls } from "../../gen/route-specs.ts";
+import { parseHost, parsePath, quoted } from "./hosts.ts";
+import { parseRange, routeProblem } from "./validate.ts";
+
+const PROTOCOLS = { http: RouteConfig_Protocol.HTTP, h2c: RouteConfig_Protocol.H2C };
+const SOURCES = {
+  auto: RouteConfig_Tls.AUTO,
+  none: RouteConfig_Tls.NONE,
+  acme: RouteConfig_Tls.ACME,
+  internal: RouteConfig_Tls.INTERNAL,
+};
+const HTTP_MODES = {
+  auto: RouteConfig_Http.AUTO,
+  redirect: RouteConfig_Http.REDIRECT,
+  allow: RouteConfig_Http.ALLOW,
+};
+
+const FIELDS: Readonly<Record<string, (value: string, route: RouteConfig) => Partial<RouteConfig>>> = {
+  host: (value, { hosts }) => ({ hosts: [...hosts, parseHost(value)] }),
+  path: (value) => ({ path: parsePath(value) }),
+  port: (value) => ({ port: /^\d{1,5}$/.test(value) ? Number(value) : 0 }),
+  protocol: (value) => ({ protocol: word(PROTOCOLS, { key: "protocol", value }) }),
+  tls: (value) => ({ tls: word(SOURCES, { key: "tls", value }) }),
+  cert: (value) => ({ certSecret: value }),
+  key: (value) => ({ keySecret: value }),
+  http: (value) => ({ http: word(HTTP_MODES, { key: "http", value }) }),
+  sticky: (value) => ({ sticky: word({ true: true, false: false }, { key: "sticky", value }) }),
+  allow: (value, { allow }) => ({ allow: [...new Set([...allow, parseRange(value)])] }),
+  "drain-timeout": (value) => ({ drainTimeoutMs: parseDuration(value) }),
+};
+const REPEATABLE: readonly string[] = ["host", "allow"];
+
+/** Throws InvalidArgument. */
+export function parseRoute(text: string): RouteConfig {
+  try {
+    const [, short, rest = text] = /^([^=,]*[:./][^=,]*|[^=,]*$)(?:,|$)(.*)$/s.exec(text) ?? [];
+    return routeFromFields([...(short === undefined ? [] : shortFields(short)), ...parseCsvFields(rest)]);
+  } catch (error) {
+    throw isSwarmError(error, "InvalidArgument") ? invalid(`invalid route ${quoted(text)}: ${error.message}`) : error;
+  }
+}
+
+/** Throws InvalidArgument. */
+export function routeFromFields(fields: readonly CsvField[]): RouteConfig {
+  let route = RouteConfig.create();
+  const seen = new Set<string>();
+  for (const { key, value = key === "sticky" ? "true" : "" } of fields) {
+    const read = Object.hasOwn(FIELDS, key) ? FIELDS[key] : undefined;
+    if (read === undefined)
+      throw invalid(`unknown key ${quoted(key)}; valid keys are ${Object.keys(FIELDS).join(", ")}`);
+    if (value === "") throw invalid(`${key} needs a value`);
+    if (seen.has(key) && !REPEATABLE.includes(key)) throw invalid(`${key} is specified twice`);
+    seen.add(key);
+    route = { ...route, ...read(value, route) };
+  }
+  if (!seen.has("tls") && (seen.has("cert") || seen.has("key"))) route = { ...route, tls: RouteConfig_Tls.SECRET };
+  const problem = routeProblem(route);
+  if (problem !== undefined) throw invalid(problem);
+  return route;
+}
+
+/** Reads "HOST[/PATH][:PORT]" as `routeName` prints it, without the port. Throws InvalidArgument. */
+export function parseRouteName(text: string): Pick<RouteConfig, "path"> & { readonly host: string } {
+  const [, host = "", path = ""] = /^([^/]*?)(\/.*?)?(?::\d+)?$/s.exec(text) ?? [];
+  return { host: parseHost(host), path: parsePath(path) };
+}
+
+/** The shortest text that `parseRoute` reads as this route. */
+export function printRoute(route: RouteConfig): string {
+  const { hosts, path, port } = route;
+  const fields = routeOptions(route).map(({ key, value }) => (value === undefined ? key : `${key}=${value}`));
+  return [`${hosts[0] ?? ""}${path}:${port}`, ...hosts.slice(1).map((host) => `host=${host}`), ...fields].join(",");
+}
+
+/** The fields other than hosts, path and port that differ from their defaults. */
+export function routeOptions(route: RouteConfig): readonly CsvField[] {
+  const { allow, certSecret, drainTimeoutMs, http, keySecret, protocol, sticky, tls } = route;
+  const fields = [
+    { key: "protocol", value: unlessDefault(PROTOCOLS, protocol) },
+    { key: "tls", value: unlessDefault(SOURCES, tls) },
+    { key: "cert", value: certSecret },
+    { key: "key", value: keySecret },
+    { key: "http", value: unlessDefault(HTTP_MODES, http) },
+    { key: "sticky", value: sticky ? undefined : "" },
+    ...allow.map((value) => ({ key: "allow", value })),
+    { key: "drain-timeout", value: drainTimeoutMs === undefined ? "" : printDuration(drainTimeoutMs) },
+  ];
+  return fields.filter(({ value }) => value !== "");
+}
+
+function shortFields(text: string): readonly CsvField[] {
+  if (text.includes("://")) throw invalid("leave out the scheme: a route is served over both HTTP and HTTPS");
+  const [, host, path = "/", port] = /^([^/:]*)(\/[^:]*)?:(\d+)$/.exec(text) ?? [];
+  if (port === undefined)
+    throw invalid("it must be HOST[/PATH]:PORT with the port that the tasks listen on, such as shop.example.com:8080");
+  const fields = [
+    { key: "host", value: host },
+    { key: "port", value: port },
+  ];
+  return path === "/" ? fields : [...fields, { key: "path", value: path }];
+}
+
+function word<T>(words: Readonly<Record<string, T>>, { key, value = "" }: CsvField): T {
+  const found = Object.entries(words).find(([name]) => name === value.toLowerCase());
+  if (found === undefined) throw invalid(`${key} must be one of ${Object.keys(words).join(", ")}`);
+  return found[1];
+}
+
+function unlessDefault(words: Readonly<Record<string, number>>, value: number): string {
+  return value === 0 ? "" : (Object.keys(words).find((name) => words[name] === value) ?? "");
+}

@@ -1,0 +1,115 @@
+// Validates routes and router settings in their stored form. Managers check every write, and routers check again before
+// any of this text reaches HAProxy.
+
+import { invalid } from "../../base/errors.ts";
+import { networkOf, parseCidr, parseIpRange, printCidr } from "../../base/ip.ts";
+import { printDuration } from "../../base/units.ts";
+import {
+  type RouteConfig,
+  RouteConfig_Http,
+  RouteConfig_Protocol,
+  RouteConfig_Tls,
+  type RouterConfig,
+} from "../../gen/route-specs.ts";
+import { routerPorts } from "./defaults.ts";
+import { hostProblem, isWildcard, pathProblem, quoted } from "./hosts.ts";
+
+const HOSTS_MAX = 20;
+const RANGES_MAX = 64;
+const WAIT_MAX_MS = { "drain-timeout": 3_600_000, "the drain delay": 300_000 };
+const SECRET_NAME = /^[\w.-]{1,255}$/;
+
+/** Why the route is invalid. Undefined if it is valid. */
+export function routeProblem(route: RouteConfig): string | undefined {
+  const { drainTimeoutMs = 0, path, port, protocol } = route;
+  if (!isPort(port)) return "it needs the port that the tasks listen on, from 1 to 65535";
+  if (!isOneOf(protocol, RouteConfig_Protocol)) return "protocol must be http or h2c";
+  return siteProblem(route) ?? about("path", path, pathProblem) ?? waitProblem("drain-timeout", drainTimeoutMs);
+}
+
+/** Why the settings are invalid, apart from their constraints. Undefined if they are valid. */
+export function routerProblem(config: RouterConfig): string | undefined {
+  const { httpPort, httpsPort } = routerPorts(config);
+  const { dashboard, drainDelayMs, proxyProtocol, trustedProxies } = config;
+  if (!isPort(httpPort) || !isPort(httpsPort)) return "a port must be from 1 to 65535";
+  if (httpPort === httpsPort) return `HTTP and HTTPS cannot share port ${httpPort}`;
+  if (proxyProtocol && trustedProxies.length === 0)
+    return "the PROXY protocol is accepted only from trusted proxies: add one with --router-trusted-proxy-add";
+  return (
+    rangesProblem(trustedProxies) ??
+    waitProblem("the drain delay", drainDelayMs) ??
+    (dashboard && (siteProblem(dashboard) ?? (dashboard.path === "" ? undefined : "the dashboard cannot have a path")))
+  );
+}
+
+/** Returns the stored form of an address or subnet: "10.0.0.7/32", "10.0.0.0/8". Throws InvalidArgument. */
+export function parseRange(text: string): string {
+  const range = parseIpRange(text);
+  if (range === undefined)
+    throw invalid(`invalid address ${quoted(text)}: it must be an IP address or a subnet, such as 10.0.0.0/8`);
+  return printCidr(networkOf(range));
+}
+
+/** Why this is not a subnet in stored form. Undefined if it is one. */
+export function rangeProblem(text: string): string | undefined {
+  const range = parseCidr(text);
+  const isCanonical = range !== undefined && printCidr(networkOf(range)) === text;
+  return isCanonical ? undefined : "it must be a subnet in canonical CIDR form, such as 10.0.0.0/8";
+}
+
+/** Checks the settings that the dashboard's route has too. */
+function siteProblem(route: RouteConfig): string | undefined {
+  const { allow, hosts } = route;
+  if (hosts.length === 0) return "it needs a host name";
+  if (hosts.length > HOSTS_MAX) return `it has ${hosts.length} hosts; the maximum is ${HOSTS_MAX}`;
+  const repeated = hosts.find((host, index) => hosts.indexOf(host) !== index);
+  return (
+    firstProblem("host", hosts, hostProblem) ??
+    (repeated === undefined ? undefined : `it has host ${repeated} twice`) ??
+    rangesProblem(allow) ??
+    tlsProblem(route)
+  );
+}
+
+function tlsProblem({ certSecret, hosts, http, keySecret, tls }: RouteConfig): string | undefined {
+  if (!isOneOf(tls, RouteConfig_Tls)) return "tls must be auto, none, acme or internal";
+  if (!isOneOf(http, RouteConfig_Http)) return "http must be auto, redirect or allow";
+  const secrets = [certSecret, keySecret].filter((name) => name !== "");
+  if (tls !== RouteConfig_Tls.SECRET && secrets.length > 0) return "cert and key cannot be combined with tls";
+  if (tls === RouteConfig_Tls.SECRET && certSecret === "")
+    return "it needs cert, the secret that holds the certificate";
+  if (tls === RouteConfig_Tls.ACME && hosts.some(isWildcard))
+    return "ACME cannot issue a wildcard certificate over HTTP: use tls=internal, or your own with cert=SECRET";
+  if (tls === RouteConfig_Tls.NONE && http === RouteConfig_Http.REDIRECT)
+    return "http=redirect needs a certificate, so it cannot be combined with tls=none";
+  return firstProblem("secret", secrets, (name) => (SECRET_NAME.test(name) ? undefined : "it must be a secret's name"));
+}
+
+function rangesProblem(ranges: readonly string[]): string | undefined {
+  if (ranges.length > RANGES_MAX) return `it has ${ranges.length} addresses; the maximum is ${RANGES_MAX}`;
+  return firstProblem("address", ranges, rangeProblem);
+}
+
+function waitProblem(name: keyof typeof WAIT_MAX_MS, ms: number): string | undefined {
+  const isValid = Number.isSafeInteger(ms) && ms >= 0 && ms <= WAIT_MAX_MS[name];
+  return isValid ? undefined : `${name} must be from 0s to ${printDuration(WAIT_MAX_MS[name])}`;
+}
+
+type Check = (text: string) => string | undefined;
+
+function firstProblem(noun: string, texts: readonly string[], check: Check): string | undefined {
+  return texts.map((text) => about(noun, text, check)).find((problem) => problem !== undefined);
+}
+
+function about(noun: string, text: string, check: Check): string | undefined {
+  const problem = check(text);
+  return problem === undefined ? undefined : `invalid ${noun} ${quoted(text)}: ${problem}`;
+}
+
+function isPort(port: number): boolean {
+  return Number.isInteger(port) && port >= 1 && port <= 65_535;
+}
+
+function isOneOf(value: number, values: Readonly<Record<string, number>>): boolean {
+  return value >= 0 && Object.values(values).includes(value);
+}
