@@ -9,6 +9,7 @@ import { ControlService } from "../proto/gen/control.ts";
 import { DispatcherService } from "../proto/gen/dispatcher.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import { NetworksService } from "../proto/gen/networks.ts";
+import { RoutersService } from "../proto/gen/routes.ts";
 import { RaftMembershipService } from "../proto/gen/raft.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
@@ -31,7 +32,7 @@ import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./member
 import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/handlers.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
-import { dispatcherHandlers, imageSourcesHandlers, networksHandlers } from "./rpc/agent-handlers.ts";
+import { dispatcherHandlers, imageSourcesHandlers, networksHandlers, routersHandlers } from "./rpc/agent-handlers.ts";
 import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
 import { draftStore } from "./membership/initial-state.ts";
@@ -102,6 +103,7 @@ export class Manager implements GroupManager {
   readonly #leadership: LeaderLocator;
   readonly #dispatcher: Handlers<DispatcherService>;
   readonly #networks: Handlers<NetworksService>;
+  readonly #routers: Handlers<RoutersService>;
   readonly #imageSources: Handlers<ImageSourcesService>;
   readonly #nodeCa: Handlers<NodeCaService>;
   readonly #membership: Handlers<RaftMembershipService>;
@@ -179,6 +181,7 @@ export class Manager implements GroupManager {
       managers: () => log.members().flatMap((member) => (member.isLearner ? [] : [member.addr])),
     });
     this.#networks = networksHandlers({ leadership });
+    this.#routers = routersHandlers({ leadership });
     this.#imageSources = imageSourcesHandlers({ leadership });
     log.subscribe(() => this.#noticeRemoval());
     this.#noticeRemoval();
@@ -347,6 +350,7 @@ export class Manager implements GroupManager {
     server.add(ControlService, this.control, ACCESS.control);
     server.add(DispatcherService, this.#dispatcher, ACCESS.dispatcher);
     server.add(NetworksService, this.#networks, ACCESS.networks);
+    server.add(RoutersService, this.#routers, ACCESS.routers);
     server.add(ImageSourcesService, this.#imageSources, ACCESS.imageSources);
     server.add(NodeCaService, this.#nodeCa, ACCESS.nodeCa);
     server.add(RaftMembershipService, this.#membership, ACCESS.raftMembership);

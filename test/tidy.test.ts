@@ -124,14 +124,14 @@ const LAYERS: readonly Layer[] = [
   {
     name: "manager/control",
     files: /^manager\/control\//,
-    may: /^(manager\/(store|placement|addresses|volumes)\/|proto\/)/,
+    may: /^(manager\/(store|placement|routing|addresses|volumes)\/|proto\/)/,
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   },
   ...["dispatcher", "logs"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|volumes)\/|proto\/)/,
+    may: /^(manager\/(store|volumes|routing)\/|proto\/)/,
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   })),

@@ -2,6 +2,7 @@
 
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
 import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
@@ -59,6 +60,7 @@ export interface ControlDeps
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly streams: TaskStreams;
+  readonly routers?: ListRoutesDeps["routers"];
 }
 
 /** Wraps a synchronous read as a handler, turning exceptions into rejections. */
@@ -122,6 +124,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     removeService: (request) => removeService(deps, request),
     steerUpdate: (request) => steerUpdate(deps, request),
     listRevisions: paged((request) => listRevisions(store.view(), request)),
+    listRoutes: paged((request) => listRoutes(deps, request)),
 
     deployStack: (requests, context) => deployStack(deps, requests, context),
     removeStack: (request, context) => removeStack(deps, request, context),

@@ -15,6 +15,7 @@ import type {
   UpdateTaskStatusRequest,
 } from "../../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
+import type { RoutersService } from "../../proto/gen/routes.ts";
 import { LOG_CONFIG } from "../../proto/model/features.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
@@ -22,6 +23,7 @@ import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
+import { checkReport } from "../routing/check-report.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { AssignmentSet } from "./assignment-set.ts";
@@ -33,6 +35,7 @@ import { CredentialSet } from "./credential-set.ts";
 import { nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network/feed.ts";
 import { PathReports } from "./network/path-reports.ts";
+import { Routers } from "./network/routers.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RateLimit } from "./rate-limit.ts";
 import { checkDescription } from "./check-description.ts";
@@ -66,6 +69,8 @@ export interface DispatcherOptions {
 export class Dispatcher {
   readonly handlers: Handlers<DispatcherService>;
   readonly networkHandlers: Handlers<NetworksService>;
+  readonly routerHandlers: Handlers<RoutersService>;
+  readonly routerReports: Routers = new Routers(() => this.#networks?.routers);
   readonly #options: DispatcherOptions;
   readonly #writer: BatchWriter;
   readonly #life: NodeLiveness;
@@ -146,6 +151,13 @@ export class Dispatcher {
       detachContainer: async ({ id, sessionId }, { caller }) => {
         await detachContainer(options.store, { id, nodeId: this.#current(caller, sessionId).nodeId });
         return {};
+      },
+    };
+    this.routerHandlers = {
+      report: ({ report, sessionId }, { caller }) => {
+        const { nodeId } = this.#current(caller, sessionId);
+        this.routerReports.take(nodeId, checkReport(report, store.view()));
+        return Promise.resolve({});
       },
     };
   }

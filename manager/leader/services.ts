@@ -114,6 +114,7 @@ export class LeaderServices {
       members: () => managerMembers(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
       pathReports: () => this.dispatcher.pathReports(),
+      routers: this.dispatcher.routerReports,
       imageGates: this.imageSources,
       imageRights: this.imageSources,
       managerTags: () => this.imageSources.locations.managerTags(),

@@ -8,6 +8,7 @@ import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
 import type { NetworksService } from "../../proto/gen/networks.ts";
 import type { RaftMembershipService, RaftService } from "../../proto/gen/raft.ts";
+import type { RoutersService } from "../../proto/gen/routes.ts";
 import type { CallerKind } from "../../proto/rpc/caller.ts";
 import { type Access, sameAccess } from "../../proto/rpc/server.ts";
 
@@ -21,6 +22,7 @@ interface AccessTable {
   readonly control: Access<ControlService>;
   readonly dispatcher: Access<DispatcherService>;
   readonly networks: Access<NetworksService>;
+  readonly routers: Access<RoutersService>;
   readonly imageSources: Access<ImageSourcesService>;
   readonly nodeCa: Access<NodeCaService>;
   readonly raftMembership: Access<RaftMembershipService>;
@@ -48,6 +50,9 @@ export const ACCESS: AccessTable = {
     findAttachable: NODES,
     attachContainer: NODES,
     detachContainer: NODES,
+  },
+  routers: {
+    report: NODES,
   },
   imageSources: {
     tell: NODES,

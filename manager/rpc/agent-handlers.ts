@@ -5,6 +5,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { type DispatcherService, SessionMessage } from "../../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../../proto/gen/networks.ts";
+import type { RoutersService } from "../../proto/gen/routes.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { rejectForwarded } from "../../proto/rpc/forwarded.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -67,6 +68,17 @@ export function networksHandlers({ leadership }: Pick<AgentHandlersOptions, "lea
     attachContainer: (request, context) => Promise.try(() => leader(context).attachContainer(request, context)),
     detachContainer: (request, context) => Promise.try(() => leader(context).detachContainer(request, context)),
   };
+}
+
+/** Handlers for routers' reports, which only the leader takes. */
+export function routersHandlers({ leadership }: Pick<AgentHandlersOptions, "leadership">): Handlers<RoutersService> {
+  const leader = (context: CallContext): Handlers<RoutersService> => {
+    rejectForwarded(context);
+    const { leading } = leadership;
+    if (leading !== undefined) return leading.dispatcher.routerHandlers;
+    throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
+  };
+  return { report: (request, context) => Promise.try(() => leader(context).report(request, context)) };
 }
 
 /** Handlers for image locations, which only the leader serves. */

@@ -43,6 +43,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listServices",
   "getService",
   "listRevisions",
+  "listRoutes",
   "listTasks",
   "getTask",
   "listRegistryLogins",

@@ -42,6 +42,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeService: "deploy",
   steerUpdate: "deploy",
   listRevisions: "view",
+  listRoutes: "view",
   deployStack: "deploy",
   removeStack: "deploy",
   cancelDeployment: "deploy",

@@ -11,18 +11,29 @@ import {
   type NodeEntry,
   type ServiceEntry,
 } from "../../../proto/gen/networks.ts";
+import type { CertificateEntry, RouteEntry, RouterEntry } from "../../../proto/gen/routes.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
 
 type Item = NonNullable<NetworkTableChange["item"]>;
 type Rows = { readonly [Kind in Item["$case"]]: Map<string, Extract<Item, { readonly $case: Kind }>["value"]> };
+type RoutingKind = "router" | "route" | "certificate";
+type NetworkKind = Exclude<Item["$case"], RoutingKind>;
 type ChangedIds = { readonly [Kind in keyof TableChanges]: Set<string> };
 
-const TABLES: Readonly<Record<Item["$case"], keyof NetworkTable>> = {
+/** The entries that only routers get. They include private keys, so they are never encoded for the table file. */
+export interface RoutingRows {
+  readonly router: ReadonlyMap<string, RouterEntry>;
+  readonly route: ReadonlyMap<string, RouteEntry>;
+  readonly certificate: ReadonlyMap<string, CertificateEntry>;
+}
+
+const TABLES: Readonly<Record<NetworkKind, keyof NetworkTable>> = {
   network: "networks",
   node: "nodes",
   service: "services",
   endpoint: "endpoints",
 };
+const NETWORK_KINDS = Object.keys(TABLES) as readonly NetworkKind[];
 /** The row limit for a table that spans several messages. No leader sends this many. */
 const PENDING_MAX = 1_000_000;
 
@@ -39,6 +50,11 @@ export class NetworkTableCopy implements NetworkTable {
   /** The current sequence number. 0 if the table is empty or was loaded from disk. */
   get sequence(): number {
     return this.#sequence;
+  }
+
+  /** Later messages change these maps. */
+  get routing(): RoutingRows {
+    return this.#rows;
   }
 
   /**
@@ -78,8 +94,8 @@ export class NetworkTableCopy implements NetworkTable {
 
   /** Encodes the whole table as one message, for saving to disk. */
   encode(): Uint8Array {
-    const changes = Object.entries(this.#rows).flatMap(([kind, rows]) =>
-      [...rows.values()].map((value) => ({
+    const changes = NETWORK_KINDS.flatMap((kind) =>
+      [...this.#rows[kind].values()].map((value) => ({
         action: NetworkTableChange_Action.UPDATE,
         item: { $case: kind, value } as Item,
       })),
@@ -90,7 +106,7 @@ export class NetworkTableCopy implements NetworkTable {
   /** Encodes the current state of these entries. Appended to an encoded table, it updates that table. */
   encodeChanges(changed: TableChanges): Uint8Array {
     const { REMOVE, UPDATE } = NetworkTableChange_Action;
-    const changes = (Object.keys(TABLES) as Item["$case"][]).flatMap((kind) =>
+    const changes = NETWORK_KINDS.flatMap((kind) =>
       [...changed[TABLES[kind]]].map((id) => {
         const value = this.#rows[kind].get(id);
         const item = { $case: kind, value: value ?? { id, taskId: id } } as Item;
@@ -103,13 +119,18 @@ export class NetworkTableCopy implements NetworkTable {
   #apply({ action, item }: NetworkTableChange, changed: ChangedIds): void {
     if (item === undefined) return;
     const id = item.$case === "endpoint" ? item.value.taskId : item.value.id;
-    changed[TABLES[item.$case]].add(id);
+    if (isNetworkKind(item.$case)) changed[TABLES[item.$case]].add(id);
     const rows = this.#rows[item.$case] as Map<string, Item["value"]>;
     if (action === NetworkTableChange_Action.REMOVE) rows.delete(id);
     else rows.set(id, item.value);
   }
 }
 
+function isNetworkKind(kind: Item["$case"]): kind is NetworkKind {
+  return kind in TABLES;
+}
+
 function emptyRows(): Rows {
-  return { network: new Map(), node: new Map(), service: new Map(), endpoint: new Map() };
+  const routing = { router: new Map(), route: new Map(), certificate: new Map() };
+  return { network: new Map(), node: new Map(), service: new Map(), endpoint: new Map(), ...routing };
 }

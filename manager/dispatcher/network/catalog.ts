@@ -4,6 +4,7 @@
 import { never } from "../../../proto/base/assert.ts";
 import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { changesHttpEndpoints, httpEndpoint } from "../../routing/entries.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import {
@@ -82,7 +83,12 @@ export class NetworkCatalog {
       case "node":
         return this.#observeNode(object.id);
       case "service":
-        return this.#observeService(object.id, gone ? undefined : event.object);
+        return [
+          ...this.#observeService(object.id, gone ? undefined : event.object),
+          ...(changesHttpEndpoints(event.old, gone ? undefined : event.object)
+            ? this.#touchEndpoints(this.#view().tasks.byService(object.id))
+            : []),
+        ];
       case "task": {
         const wasPlaced = this.#placed.has(object.id);
         const concerns = this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
@@ -155,6 +161,10 @@ export class NetworkCatalog {
         return this.#published.has(id) || (this.#attached.get(id) ?? []).some(knows);
       case "endpoint":
         return (this.#placed.get(id)?.networkIds ?? []).some(knows);
+      case "router":
+      case "route":
+      case "certificate":
+        return false;
       default:
         return never(kind);
     }
@@ -190,8 +200,13 @@ export class NetworkCatalog {
           withdrawn,
           announced,
         };
-        return { $case: kind, value: endpointEntry(task, info) };
+        const http = httpEndpoint(task, services.get(task.serviceId));
+        return { $case: kind, value: { ...endpointEntry(task, info), ...(http && { http }) } };
       }
+      case "router":
+      case "route":
+      case "certificate":
+        return undefined;
       default:
         return never(kind);
     }
@@ -230,8 +245,12 @@ export class NetworkCatalog {
   /** A node's state decides whether its tasks are serving. */
   #touchEndpointsOn(nodeId: string): readonly TableInvalidation[] {
     const { attachments, tasks } = this.#view();
+    return this.#touchEndpoints([...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]);
+  }
+
+  #touchEndpoints(objects: readonly { readonly id: string }[]): readonly TableInvalidation[] {
     const concerns: TableInvalidation[] = [];
-    for (const { id } of [...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]) {
+    for (const { id } of objects) {
       const placed = this.#placed.get(id);
       if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
     }

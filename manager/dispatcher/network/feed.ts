@@ -8,10 +8,14 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
+import { drainLimitMs } from "../../routing/stored-routes.ts";
 import type { Store, StoreCommit } from "../../store/store.ts";
 import { BatchWindow } from "../batch-window.ts";
 import { KeptEntries } from "../restore/kept-entries.ts";
 import { type TableInvalidation, type EntryKey, NetworkCatalog } from "./catalog.ts";
+import { endpointLocation } from "./entries.ts";
+import { RouterWatch } from "./router-watch.ts";
+import { RoutingCatalog } from "./routing-catalog.ts";
 import { NetworkSubscription } from "./subscription.ts";
 
 /** Interval between messages to one node under load. */
@@ -52,9 +56,11 @@ interface Subscriber {
 }
 
 export class NetworkFeed {
+  readonly routers: RouterWatch;
   readonly #options: NetworkFeedOptions;
   readonly #catalog: NetworkCatalog;
   readonly #kept: KeptEntries;
+  readonly #routing: RoutingCatalog;
   /** By node id. */
   readonly #subscribers = new Map<string, Subscriber>();
   /** Callers waiting for acknowledgements. */
@@ -64,11 +70,23 @@ export class NetworkFeed {
     this.#options = options;
     this.#catalog = new NetworkCatalog(() => options.store.view());
     this.#kept = new KeptEntries(this.#catalog, () => options.store.view());
+    this.#routing = new RoutingCatalog(this.#kept, () => options.store.view());
+    this.routers = new RouterWatch({
+      view: () => options.store.view(),
+      clock: options.clock,
+      catalog: this.#routing,
+      subscriptionOf: (nodeId) => {
+        const subscriber = this.#subscribers.get(nodeId);
+        return subscriber?.isConnected === true ? subscriber.subscription : undefined;
+      },
+    });
   }
 
   observe({ events }: StoreCommit): void {
     for (const event of events) this.#invalidate(this.#catalog.observe(event));
     this.#invalidate(this.#kept.observe(events));
+    this.#invalidate(this.#routing.observe(events));
+    this.routers.observe();
   }
 
   noteHost(nodeId: string, isGone: boolean): void {
@@ -77,7 +95,7 @@ export class NetworkFeed {
 
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
-    const subscription = new NetworkSubscription(nodeId, this.#kept, this.#subscribers.get(nodeId)?.subscription);
+    const subscription = new NetworkSubscription(nodeId, this.#routing, this.#subscribers.get(nodeId)?.subscription);
     const subscriber: Subscriber = {
       subscription,
       changed: new Notifier(),
@@ -144,7 +162,11 @@ export class NetworkFeed {
     if (concerns.length === 0) return;
     this.#invalidate(concerns);
     const keys = begun.flatMap(({ id, serviceId }): EntryKey[] => [`endpoint/${id}`, `service/${serviceId}`]);
-    const late = await this.untilKnown(keys, signal);
+    const routed = begun.flatMap(({ id, routeTargets }): EntryKey[] => (routeTargets ? [`endpoint/${id}`] : []));
+    const late = await allOf([
+      this.untilKnown(keys, signal),
+      ...(routed.length === 0 ? [] : [this.routers.untilServed(routed, signal)]),
+    ]);
     if (late.length === 0) return;
     this.#options.logger.warn("timed out waiting for nodes to start routing to a task", {
       tasks: taskIds.slice(0, NAMED_MAX).join(","),
@@ -171,10 +193,28 @@ export class NetworkFeed {
 
   /**
    * Withdraws the task from every table and waits until all connected and reconnecting nodes acknowledge or the timeout
-   * expires. Returns the ids of nodes that have not acknowledged.
+   * expires. For a routed task, also waits until the routers have finished its requests. Returns the ids of nodes that
+   * may still use it.
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     this.#invalidate(this.#catalog.withdraw(taskId));
+    return allOf([this.#untilWithdrawn(taskId, signal), this.#untilDrained(taskId, signal)]);
+  }
+
+  async #untilDrained(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const { services, tasks } = this.#options.store.view();
+    const task = tasks.get(taskId);
+    if (task?.routeTargets === undefined || endpointLocation(task) === undefined) return [];
+    const late = await this.routers.untilDrained(taskId, { ms: drainLimitMs(services.get(task.serviceId)), signal });
+    if (late.length > 0)
+      this.#options.logger.warn("timed out waiting for routers to finish a task's requests", {
+        task: taskId,
+        nodes: late.join(","),
+      });
+    return late;
+  }
+
+  async #untilWithdrawn(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     const hasConfirmed = ({ subscription }: Subscriber): boolean => !subscription.mayLeadTo(taskId);
     let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
     if (late.length > 0 && this.#hasRunningPeer(taskId)) {
@@ -234,5 +274,11 @@ export class NetworkFeed {
 
   #wake(): void {
     for (const notice of this.#waiting) notice.raise();
+    this.routers.wake();
   }
+}
+
+/** Returns the node ids of all the waits, each once. */
+async function allOf(waits: readonly Promise<readonly string[]>[]): Promise<readonly string[]> {
+  return [...new Set((await Promise.all(waits)).flat())];
 }

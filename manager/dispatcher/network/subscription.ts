@@ -50,6 +50,11 @@ export class NetworkSubscription {
     return this.#first || this.#dirty.size > 0;
   }
 
+  /** The sequence number of the last message. */
+  get sequence(): number {
+    return this.#sequence;
+  }
+
   mark(keys: readonly EntryKey[]): void {
     for (const key of keys) this.#dirty.add(key);
   }
@@ -82,7 +87,12 @@ export class NetworkSubscription {
 
   /** Whether the node has acknowledged the current entry or does not need it. */
   hasConfirmed(key: EntryKey): boolean {
-    return !this.#dirty.has(key) && (this.#sent.get(key)?.sequence ?? 0) <= this.#acknowledged;
+    return this.sequenceOf(key) <= this.#acknowledged;
+  }
+
+  /** Returns the sequence number that carried the current entry: 0 if the node does not need it, infinite if unsent. */
+  sequenceOf(key: EntryKey): number {
+    return this.#dirty.has(key) ? Infinity : (this.#sent.get(key)?.sequence ?? 0);
   }
 
   /** Whether the node may still route to the task: it was sent as serving, and no withdrawal has been acknowledged. */

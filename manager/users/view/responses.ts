@@ -15,6 +15,7 @@ import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node } from "./objects.ts";
+import { listedRoutes } from "./routes.ts";
 import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
 
@@ -61,6 +62,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     }),
   listRevisions: (reader) =>
     maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
+  listRoutes: () => listedRoutes,
   watchDeployment: (reader) =>
     maskOf<DeploymentProgress>()([], {
       steps: each(visible("deploymentStep", reader)),

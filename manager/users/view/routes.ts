@@ -1,7 +1,9 @@
 // What viewers see of routes, routers and autoscaling.
 
 import type * as Specs from "../../../proto/gen/route-specs.ts";
+import type * as Routes from "../../../proto/gen/routes.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
+import { withoutCause } from "./text.ts";
 
 export const routeConfig: Mask<Specs.RouteConfig> = maskOf<Specs.RouteConfig>()(
   ["hosts", "path", "port", "protocol", "tls", "certSecret", "keySecret", "http", "sticky", "allow", "drainTimeoutMs"],
@@ -28,3 +30,16 @@ export const autoscalePolicy: Mask<Specs.AutoscalePolicy> = maskOf<Specs.Autosca
   ["min", "max", "requestsPerSecond", "nanoCpus", "memoryBytes", "downDelayMs", "idleMs"],
   {},
 );
+
+export const listedRoutes: Mask<Routes.ListRoutesResponse> = maskOf<Routes.ListRoutesResponse>()([], {
+  routes: each(
+    maskOf<Routes.RouteStatus>()(["id", "serviceId", "serviceName", "pendingNodeIds", "servingTasks"], {
+      config: routeConfig,
+      certificates: each(
+        maskOf<Routes.CertificateStatus>()(["host", "state", "source", "expiresAtMs"], { message: withoutCause }),
+      ),
+    }),
+  ),
+  routers: each(maskOf<Routes.RouterStatus>()(["nodeId", "hostname", "down", "draining"], { error: withoutCause })),
+  config: routerConfig,
+});

@@ -101,6 +101,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   removeService: { ref: "service" },
   steerUpdate: { ref: "service", action: SteerUpdateRequest_Action.PAUSE },
   listRevisions: { ref: "service" },
+  listRoutes: { serviceIds: [] },
   deployStack: (async function* () {})(),
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },

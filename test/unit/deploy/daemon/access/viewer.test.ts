@@ -44,6 +44,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listServices: [ALL],
   getService: [WEB],
   listRevisions: [WEB],
+  listRoutes: [{ serviceIds: [] }],
   watchDeployment: [{ stack: "shop", requestId: "" }],
   listTasks: [ALL],
   getTask: [{ ref: failed.id }],

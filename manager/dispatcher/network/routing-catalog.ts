@@ -1,0 +1,138 @@
+// Adds the entries that only routers get to the network table: their settings, the routes and the certificates. It
+// follows the store's commits.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
+import type { RouteEntry } from "../../../proto/gen/routes.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import {
+  ROUTER_ID,
+  certificateEntry,
+  dashboardEntries,
+  routeEntries,
+  routerConfigOf,
+  routerEntry,
+} from "../../routing/entries.ts";
+import { isDraining, isRouter } from "../../routing/stored-routes.ts";
+import type { StoreEvent } from "../../store/events.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { type Entry, type EntryKey, type TableInvalidation, parseEntryKey } from "./catalog.ts";
+import { endpointLocation } from "./entries.ts";
+import type { EntrySource } from "./subscription.ts";
+
+export const ROUTER_KEY: EntryKey = `router/${ROUTER_ID}`;
+
+export class RoutingCatalog implements EntrySource {
+  readonly #others: EntrySource;
+  readonly #view: () => ReadTx;
+  /** The routes and certificates. An entry is the same object until it changes. */
+  readonly #entries = new Map<EntryKey, Entry>();
+  /** By service id, which is empty for the dashboard. Invariant: no list is empty. */
+  readonly #routeKeys = new Map<string, readonly EntryKey[]>();
+  /** Routed tasks that have not ended. Routers outlast the last route until these have finished their requests. */
+  readonly #taskIds = new Set<string>();
+  /** The router entry of each router, by node id. Empty while there is nothing to route. */
+  readonly #routers = new Map<string, Entry>();
+  #config: RouterConfig;
+
+  constructor(others: EntrySource, view: () => ReadTx) {
+    this.#others = others;
+    this.#view = view;
+    const { certificates, nodes, services, tasks } = view();
+    this.#config = routerConfigOf(view());
+    this.#setRoutes("", dashboardEntries(this.#config));
+    for (const service of services.all()) this.#setRoutes(service.id, routeEntries(service));
+    for (const { id } of certificates.all()) this.#setCertificate(id);
+    for (const task of tasks.all()) this.#setTask(task.id, task);
+    for (const node of nodes.all()) this.#setNode(node.id, node);
+  }
+
+  /** Includes routers whose nodes are down. */
+  routerIds(): readonly string[] {
+    return [...this.#routers.keys()];
+  }
+
+  isRouter(nodeId: string): boolean {
+    return this.#routers.has(nodeId);
+  }
+
+  observe(events: readonly StoreEvent[]): readonly TableInvalidation[] {
+    const { nodes, services, tasks } = this.#view();
+    const [wasActive, configBefore] = [this.#isActive(), this.#config];
+    const keys: EntryKey[] = [];
+    let nodeIds: string[] = [];
+    for (const { kind, object } of events) {
+      if (kind === "node") nodeIds.push(object.id);
+      else if (kind === "task") this.#setTask(object.id, tasks.get(object.id));
+      else if (kind === "certificate") keys.push(...this.#setCertificate(object.id));
+      else if (kind === "service") {
+        const service = services.get(object.id);
+        keys.push(...this.#setRoutes(object.id, service === undefined ? [] : routeEntries(service)));
+      } else if (kind === "cluster") {
+        this.#config = routerConfigOf(this.#view());
+        keys.push(...this.#setRoutes("", dashboardEntries(this.#config)));
+      }
+    }
+    if (wasActive !== this.#isActive() || (configBefore !== this.#config && !equalValues(configBefore, this.#config)))
+      nodeIds = [...nodeIds, ...nodes.all().map(({ id }) => id)];
+    // Nodes that stop being routers in this commit must lose the removed entries too.
+    const changed = keys.length === 0 ? [] : [{ keys, nodeIds: new Set(this.#routers.keys()) }];
+    return [...changed, ...nodeIds.flatMap((id) => this.#setNode(id, nodes.get(id)))];
+  }
+
+  keysFor(nodeId: string): readonly EntryKey[] {
+    const others = this.#others.keysFor(nodeId);
+    return this.#routers.has(nodeId) ? [...others, ROUTER_KEY, ...this.#entries.keys()] : others;
+  }
+
+  entryFor(nodeId: string, key: EntryKey): Entry | undefined {
+    const { kind } = parseEntryKey(key);
+    if (kind === "router") return this.#routers.get(nodeId);
+    if (kind !== "route" && kind !== "certificate") return this.#others.entryFor(nodeId, key);
+    return this.#routers.has(nodeId) ? this.#entries.get(key) : undefined;
+  }
+
+  #isActive(): boolean {
+    return this.#routeKeys.size > 0 || this.#taskIds.size > 0;
+  }
+
+  #setNode(nodeId: string, node: NormalizedNode | undefined): readonly TableInvalidation[] {
+    const before = this.#routers.get(nodeId);
+    const entry: Entry | undefined =
+      node !== undefined && this.#isActive() && isRouter(node, this.#config.constraints)
+        ? { $case: "router", value: routerEntry(this.#config, isDraining(node)) }
+        : undefined;
+    if (equalValues(before, entry)) return [];
+    if (entry === undefined) this.#routers.delete(nodeId);
+    else this.#routers.set(nodeId, entry);
+    const stays = before !== undefined && entry !== undefined;
+    return [{ keys: stays ? [ROUTER_KEY] : [ROUTER_KEY, ...this.#entries.keys()], nodeIds: new Set([nodeId]) }];
+  }
+
+  #setTask(taskId: string, task: NormalizedTask | undefined): void {
+    if (task?.routeTargets !== undefined && endpointLocation(task) !== undefined) this.#taskIds.add(taskId);
+    else this.#taskIds.delete(taskId);
+  }
+
+  /** Returns the keys of the entries that changed, as do the next two methods. */
+  #setRoutes(serviceId: string, routes: readonly RouteEntry[]): readonly EntryKey[] {
+    const entries = new Map(routes.map((value): [EntryKey, Entry] => [`route/${value.id}`, { $case: "route", value }]));
+    const before = this.#routeKeys.get(serviceId) ?? [];
+    if (entries.size === 0) this.#routeKeys.delete(serviceId);
+    else this.#routeKeys.set(serviceId, [...entries.keys()]);
+    return [...new Set([...before, ...entries.keys()])].flatMap((key) => this.#set(key, entries.get(key)));
+  }
+
+  #setCertificate(id: string): readonly EntryKey[] {
+    const certificate = this.#view().certificates.get(id);
+    const value = certificate && certificateEntry(certificate);
+    return this.#set(`certificate/${id}`, value && { $case: "certificate", value });
+  }
+
+  #set(key: EntryKey, entry: Entry | undefined): readonly EntryKey[] {
+    if (equalValues(this.#entries.get(key), entry)) return [];
+    if (entry === undefined) this.#entries.delete(key);
+    else this.#entries.set(key, entry);
+    return [key];
+  }
+}

@@ -1,0 +1,69 @@
+// Converts stored objects to the network table entries that routers use. Pure.
+
+import { equalValues } from "../../proto/base/equal.ts";
+import type { HttpEndpoint } from "../../proto/gen/networks.ts";
+import { RouterConfig } from "../../proto/gen/route-specs.ts";
+import type { CertificateEntry, RouteEntry, RouterEntry } from "../../proto/gen/routes.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { canaryShare, isCanaryTask } from "../../proto/model/routes/canary.ts";
+import type { NormalizedCertificate } from "../../proto/model/routes/certificates.ts";
+import { routerPorts } from "../../proto/model/routes/defaults.ts";
+import { listenersOf } from "../../proto/model/routes/targets.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { liveRoutes, routeId } from "./stored-routes.ts";
+
+export const ROUTER_ID = "router";
+
+/** Returns the cluster's settings with their defaults. */
+export function routerConfigOf(view: Pick<ReadTx, "clusters">): RouterConfig {
+  const stored = view.clusters.all()[0]?.spec.router;
+  return { ...(stored ?? RouterConfig.create()), ...routerPorts(stored) };
+}
+
+export function routerEntry(config: RouterConfig, draining: boolean): RouterEntry {
+  return { id: ROUTER_ID, config, draining };
+}
+
+export function routeEntries(service: NormalizedService): readonly RouteEntry[] {
+  return liveRoutes(service).map((config) => ({
+    id: routeId(service.id, config),
+    serviceId: service.id,
+    serviceName: service.spec.name,
+    config,
+    canaryShare: canaryShare(service),
+    holdsRequests: service.spec.autoscale?.min === 0,
+  }));
+}
+
+export function dashboardEntries({ dashboard: config }: RouterConfig): readonly RouteEntry[] {
+  if (config === undefined) return [];
+  return [{ id: routeId("", config), serviceId: "", serviceName: "", config, canaryShare: 0, holdsRequests: false }];
+}
+
+/** Returns undefined if no route uses the certificate. */
+export function certificateEntry(certificate: NormalizedCertificate): CertificateEntry | undefined {
+  const { chainPem, challengeResponse, challengeToken, host, id, keyPem, unusedSinceMs } = certificate;
+  return unusedSinceMs === 0 ? { id, host, chainPem, keyPem, challengeToken, challengeResponse } : undefined;
+}
+
+/** A task whose routes are gone has no targets, but routers still report its open requests. */
+export function httpEndpoint(task: NormalizedTask, service: NormalizedService | undefined): HttpEndpoint | undefined {
+  if (task.routeTargets === undefined) return undefined;
+  if (service === undefined) return { targets: [], canary: false };
+  const listeners = listenersOf(task, service.spec);
+  const targets = liveRoutes(service).flatMap((route, index) => {
+    const listener = listeners[index];
+    if (listener === undefined) return [];
+    return { route: routeId(service.id, route), port: listener.port, protocol: listener.protocol };
+  });
+  return { targets, canary: isCanaryTask(service, task) };
+}
+
+/** Whether a change to a service can change `httpEndpoint` for its tasks. */
+export function changesHttpEndpoints(
+  before: NormalizedService | undefined,
+  after: NormalizedService | undefined,
+): boolean {
+  if (!equalValues(liveRoutes(before), liveRoutes(after))) return true;
+  return [before, after].some((service) => service?.updateStatus?.trafficCanary !== undefined);
+}

@@ -1,0 +1,80 @@
+// Lists the routes for users, with their certificates and with what the routers serve.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import {
+  type ListRoutesRequest,
+  type ListRoutesResponse,
+  type RouteEntry,
+  RouteStatus,
+  type RouterStatus,
+} from "../../proto/gen/routes.ts";
+import { routeName } from "../../proto/model/routes/routes.ts";
+import { listenersOf } from "../../proto/model/routes/targets.ts";
+import { isServing } from "../../proto/model/task/state.ts";
+import { paginate } from "../../proto/rpc/pages.ts";
+import { certificateStatus } from "../certificates/status.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { dashboardEntries, routeEntries, routerConfigOf } from "./entries.ts";
+
+/** What the leader knows of the routers from their reports. */
+export interface RouterStates {
+  statuses(): readonly RouterStatus[];
+  /** Returns the routers that are up but do not serve these as they are stored. */
+  pendingNodeIds(route: { readonly routeId: string; readonly certificateIds: readonly string[] }): readonly string[];
+}
+
+export interface ListRoutesDeps {
+  readonly store: Pick<Store, "view">;
+  readonly clock: Clock;
+  /** Only the leader has this. */
+  readonly routers?: RouterStates | undefined;
+}
+
+export function* listRoutes(deps: ListRoutesDeps, { serviceIds }: ListRoutesRequest): Generator<ListRoutesResponse> {
+  const view = deps.store.view();
+  const config = routerConfigOf(view);
+  const services =
+    serviceIds.length === 0
+      ? view.services.all()
+      : [...new Set(serviceIds)].flatMap((id) => view.services.get(id) ?? []);
+  const rows = [
+    ...(serviceIds.length === 0 ? dashboardEntries(config) : []).map((entry) => ({ entry, index: 0 })),
+    ...services.flatMap((service) => routeEntries(service).map((entry, index) => ({ entry, index }))),
+  ];
+  const statuses = rows
+    .map(({ entry, index }) => routeStatus(deps, entry, servingTasks(view, entry.serviceId, index)))
+    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  let first: Omit<ListRoutesResponse, "routes"> = { routers: deps.routers?.statuses() ?? [], config };
+  for (const routes of paginate(statuses, RouteStatus)) {
+    yield { ...first, routes };
+    first = { routers: [], config: undefined };
+  }
+}
+
+function routeStatus({ clock, routers, store }: ListRoutesDeps, entry: RouteEntry, tasks: number): RouteStatus {
+  const { config, id, serviceId, serviceName } = entry;
+  const view = store.view();
+  const certificateIds = (config?.hosts ?? []).flatMap((host) => view.certificates.byHost(host)).map((each) => each.id);
+  return {
+    id,
+    serviceId,
+    serviceName,
+    config,
+    certificates: config?.hosts.map((host) => certificateStatus(view, config, host, clock.now())) ?? [],
+    pendingNodeIds: routers?.pendingNodeIds({ routeId: id, certificateIds }) ?? [],
+    servingTasks: tasks,
+  };
+}
+
+/** `index` is the route's position in the service's spec. */
+function servingTasks(view: ReadTx, serviceId: string, index: number): number {
+  const spec = view.services.get(serviceId)?.spec;
+  if (spec === undefined) return 0;
+  const serving = view.tasks.byService(serviceId).filter(isServing);
+  return serving.filter((task) => listenersOf(task, spec)[index] !== undefined).length;
+}
+
+function nameOf({ config }: RouteStatus): string {
+  return config === undefined ? "" : routeName(config);
+}

@@ -1,0 +1,41 @@
+// Finds the routes and the routers in the stored state. Pure.
+
+import { sha256Hex } from "../../proto/base/sha256.ts";
+import { RouteConfig } from "../../proto/gen/route-specs.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { levelOfVersion } from "../../proto/model/levels.ts";
+import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
+import { drainTimeoutMs } from "../../proto/model/routes/defaults.ts";
+import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
+import { ROUTING_LEVEL } from "../../proto/model/routes/targets.ts";
+import { meetsConstraints, parseConstraint } from "../../proto/model/service/constraint.ts";
+
+/** 128 bits, so that a deployer cannot choose a path whose ID is that of another route. */
+const ID_LENGTH = 32;
+
+/** `serviceId` is empty for the dashboard's route. */
+export function routeId(serviceId: string, route: RouteConfig): string {
+  return sha256Hex(`${serviceId} ${routeName(route)}`).slice(0, ID_LENGTH);
+}
+
+/** A service that is being removed has none, so that another may take its hosts at once. */
+export function liveRoutes(service: NormalizedService | undefined): readonly RouteConfig[] {
+  return service === undefined || service.pendingDelete ? [] : routesOf(service.spec);
+}
+
+/** Whether the node answers for routes while there are any. */
+export function isRouter(node: NormalizedNode, constraints: readonly string[]): boolean {
+  if (levelOfVersion(node.description.engineVersion) < ROUTING_LEVEL) return false;
+  return meetsConstraints(node, constraints.map(parseConstraint));
+}
+
+export function isDraining({ description, spec }: NormalizedNode): boolean {
+  return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown === true;
+}
+
+/** How long a routed task's stop waits for its open requests: the longest timeout of the routes that it served. */
+export function drainLimitMs(service: NormalizedService | undefined): number {
+  const specs = [service?.spec, service?.previousSpec];
+  const routes = specs.map((spec) => (spec === undefined ? [] : routesOf(spec))).find(({ length }) => length > 0);
+  return Math.max(...(routes ?? [RouteConfig.create()]).map(drainTimeoutMs));
+}
