@@ -24,6 +24,7 @@ import { promisify } from "node:util";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const STAMPS = join(ROOT, "node_modules/.cache/tsswarm");
+const HAPROXY_WRAPPER = "deploy/packaging/haproxy/wrapper.sh";
 
 const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
 /** A lab needs more than the daemon: it links nodes with iproute2 and partitions them with nft. */
@@ -45,6 +46,7 @@ const PACKAGES = {
   network: [...RUN, "wrk", "dbus-daemon", "dbus-system-bus-common", "python3-dbus", "python3-gi", "procps"],
   images: RUN,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
+  http: [...TEST, "wrk"],
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
@@ -83,6 +85,9 @@ const UNPACKED = {
     ...["ansible", "ansible-core"],
     ...["jinja2", "jsondiff", "markupsafe", "packaging", "resolvelib"].map((name) => `python3-${name}`),
   ],
+  pebble: ["pebble"],
+  "pebble-ari": ["pebble"],
+  caddy: ["caddy"],
   prometheus: ["prometheus"],
   postgresql: ["postgresql-15", "postgresql-client-15"],
   etcd: ["etcd-server", "etcd-client"],
@@ -94,17 +99,18 @@ const UNPACKED = {
 };
 
 /** The keys of UNPACKED that come from a newer Debian suite than the host's. */
-const SUITES = { dockerd: "forky" };
+const SUITES = { dockerd: "forky", "pebble-ari": "trixie" };
 
 /** The keys of UNPACKED that each profile needs. */
 const TOOLS = {
-  cluster: ["prometheus", "postgresql"],
+  cluster: ["prometheus", "postgresql", "pebble"],
+  http: ["pebble", "pebble-ari"],
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   vm: ["postgresql"],
-  bench: ["registry-tools", "build-peers", "image-peers"],
+  bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble"],
 };
 
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
@@ -240,6 +246,36 @@ async function unpackTools(name) {
   rmSync(draft, { recursive: true });
 }
 
+/** Unpacks the host's release of HAProxy with the libraries that the host lacks. agent/router/process/program.ts finds it. */
+async function unpackHaproxy() {
+  const dir = join(STAMPS, "haproxy");
+  if (existsSync(dir)) return;
+  if (!existsSync("/etc/debian_version")) return log("routes need HAProxy 2.6 or later; install it on this host");
+  log("unpacking haproxy");
+  const draft = mkdtempSync(`${dir}.`);
+  const download = async () => {
+    const plan = spawnSync("apt-get", ["-s", "install", "--no-install-recommends", "haproxy"], { encoding: "utf8" });
+    await run("apt-get", ["-q", "download", "haproxy", ...(plan.stdout.match(/(?<=^Inst )lib\S+/gm) ?? [])], {
+      cwd: draft,
+    });
+  };
+  try {
+    // The package lists may be missing or outdated.
+    await download().catch(() => run("apt-get", ["-q", "update"]).then(download));
+    for (const deb of readdirSync(draft)) await run("dpkg-deb", ["-x", deb, "root"], { cwd: draft });
+    const triplet = `${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
+    const loader = process.arch === "x64" ? "/lib64/ld-linux-x86-64.so.2" : "/lib/ld-linux-aarch64.so.1";
+    // The layout that the wrapper expects.
+    const links = { lib: `usr/lib/${triplet}`, "haproxy.bin": "usr/sbin/haproxy", "tsswarm-haproxy": loader };
+    rmSync(join(draft, "root/lib"), { recursive: true, force: true });
+    for (const [name, target] of Object.entries(links)) symlinkSync(target, join(draft, "root", name));
+    writeFileSync(join(draft, "root/haproxy"), readFileSync(join(ROOT, HAPROXY_WRAPPER)), { mode: 0o755 });
+    renameSync(join(draft, "root"), dir);
+  } finally {
+    rmSync(draft, { recursive: true });
+  }
+}
+
 function fetchFromConda({ dir, name, version }) {
   const prefix = join(STAMPS, dir);
   if (existsSync(join(prefix, "bin", name))) return;
@@ -305,7 +341,9 @@ await complete(
   step({
     name: "native build",
     inputs: nativeSources,
-    outputs: ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "httpd"].map((name) => `native/build/${name}`),
+    outputs: ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "tsswarm-supervisor", "httpd"].map(
+      (name) => `native/build/${name}`,
+    ),
     make: () => run("make", ["-s", `-j${cpus().length || 1}`, "-C", "native"]),
   }),
 );
@@ -324,5 +362,8 @@ await complete(
     make: () => run(join(ROOT, NODE), ["deploy/packaging/bundle.mjs"]),
   }),
 );
+// An installation through npm does not include the cache directory.
+const isDevelopmentBuild = profile === "build" && isRoot && process.env.npm_lifecycle_event !== "prepare";
+if (!ROOTLESS.includes(profile) || isDevelopmentBuild) await complete(unpackHaproxy());
 for (const name of TOOLS[profile] ?? []) await complete(unpackTools(name));
 if (profile in CONDA) fetchFromConda(CONDA[profile]);

@@ -1,5 +1,5 @@
-# Builds the static binaries tsswarm-shim, tsswarm-init and tsswarm-volume in native/build. "sanitize" adds an ASan and UBSan shim.
-# A cross build sets CC, and OUT to a directory below build.
+# Builds the static binaries tsswarm-shim, tsswarm-init, tsswarm-volume and tsswarm-supervisor in native/build.
+# "sanitize" adds an ASan and UBSan shim. A cross build sets CC, and OUT to a directory below build.
 CC = gcc
 OUT = build
 CFLAGS ?= -O2
@@ -9,10 +9,11 @@ OBJECTS = $(SOURCES:shim/%.c=$(OUT)/obj/%.o)
 SHIM = $(OUT)/tsswarm-shim
 INIT = $(OUT)/tsswarm-init
 VOLUME = $(OUT)/tsswarm-volume
+SUPERVISOR = $(OUT)/tsswarm-supervisor
 # Shim code that the volume helper reuses to mount an image and resolve paths in it.
 VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,error overlay plan resolve separate util)
 
-all: $(SHIM) $(INIT) $(VOLUME) testroot
+all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) testroot
 
 testroot:
 	$(MAKE) -C testroot
@@ -28,6 +29,10 @@ $(VOLUME): $(wildcard volume/*.[ch]) $(VOLUME_OBJECTS) Makefile
 	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ \
 		$(wildcard volume/*.c) $(VOLUME_OBJECTS)
 
+$(SUPERVISOR): $(wildcard supervisor/*.[ch]) Makefile
+	@mkdir -p $(OUT)
+	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ $(wildcard supervisor/*.c)
+
 $(OUT)/obj/%.o: shim/%.c $(wildcard shim/*.h) Makefile
 	@mkdir -p $(OUT)/obj
 	$(CC) $(WARN) $(CFLAGS) -ffunction-sections -fdata-sections -c -o $@ $<
@@ -39,7 +44,7 @@ $(OUT)/tsswarm-shim-sanitize: $(SOURCES) $(wildcard shim/*.h)
 	$(CC) $(WARN) -Wno-format-truncation -g -O1 -fsanitize=address,undefined -fno-omit-frame-pointer -o $@ $(SOURCES)
 
 format:
-	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h testroot/*.c testroot/*.h
+	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h supervisor/*.[ch] testroot/*.c testroot/*.h
 
 clean:
 	rm -rf build

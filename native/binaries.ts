@@ -18,6 +18,11 @@ export function defaultVolumePath(): string {
   return builtProgram("tsswarm-volume");
 }
 
+/** The supervisor restarts HAProxy and stores its output. */
+export function defaultSupervisorPath(): string {
+  return builtProgram("tsswarm-supervisor");
+}
+
 function builtProgram(name: string): string {
   const bundled = join(import.meta.dirname, name);
   return existsSync(bundled) ? bundled : join(import.meta.dirname, "build", name);

@@ -10,7 +10,7 @@ export { TAR_LIMITS, type TarEntry, type TarLimits, type TarSink } from "./tar/t
 export { TarReader } from "./tar/tar-reader.ts";
 export type * from "./container/runtime-spec.ts";
 export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/runtime.ts";
-export { defaultInitPath, defaultShimPath } from "./binaries.ts";
+export { defaultInitPath, defaultShimPath, defaultSupervisorPath } from "./binaries.ts";
 export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {

@@ -210,6 +210,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "http",
+    patterns: ["test/http/**/*.test.ts"],
+    flags: oneByOne(900_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "images",
     patterns: ["test/images/**/*.test.ts"],
     flags: oneByOne(600_000),

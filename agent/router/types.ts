@@ -34,7 +34,12 @@ export interface Router {
 
 /** HAProxy's master process under a supervisor that outlives the daemon and restarts it. */
 export interface HaproxyProcess {
-  /** Holds `haproxy.cfg`, which a start or reload reads, and the files that it refers to. */
+  /**
+   * Holds `haproxy.cfg`, which a start or reload reads, and the files that it refers to. The caller creates it. It is
+   * HAProxy's working directory, so the configuration can use relative paths, and must for sockets, whose paths are limited.
+   * Workers are confined to its subdirectory `jail`: they reach `bind unix@jail/NAME mode 666` as `unix@/NAME`.
+   * HAProxy's output goes to `stdout.log` and `stderr.log`, which are rotated.
+   */
   readonly directory: string;
   /** Lines for the `global` section that confine the workers. */
   readonly confinement: readonly string[];

@@ -52,6 +52,8 @@ export interface DaemonOptions {
   readonly defaultUlimits: readonly Ulimit[];
   /** In rising order of precedence. */
   readonly cdiSpecDirs: readonly string[];
+  /** Undefined for the bundled HAProxy. */
+  readonly haproxyPath: string | undefined;
   /** URLs with a trailing slash. */
   readonly registryMirrors: readonly string[];
   /** host[:port] or CIDR. */
@@ -115,6 +117,11 @@ export function daemonCommand(): Command {
     .option(
       "--metrics-addr <address>",
       `Serve Prometheus metrics on this address (IP[:PORT], default port ${METRICS_PORT}; off unless set)`,
+    )
+    .addOption(
+      new Option("--haproxy <path>", "HAProxy binary that serves routes (default: the bundled one)").env(
+        "TSSWARMD_HAPROXY",
+      ),
     )
     .option("--ip-forward-no-drop", "Do not drop traffic between the host's networks when enabling IP forwarding")
     .option("--bip <address>", "IPv4 address and prefix length of the default bridge (such as 192.168.200.1/24)")
@@ -191,6 +198,7 @@ function optionsOf(command: Command): DaemonOptions {
     imagePort?: number;
     ipForwardNoDrop?: boolean;
     metricsAddr?: string;
+    haproxy?: string;
     bip?: string;
     defaultAddressPool: readonly string[];
     cgroupParent: string;
@@ -208,6 +216,7 @@ function optionsOf(command: Command): DaemonOptions {
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
   const socket = given.socket ?? `${runDir}/tsswarmd.sock`;
   const cdiSpecDirs = given.cdiSpecDir.length > 0 ? given.cdiSpecDir : CDI_SPEC_DIRS;
+  const haproxyPath = given.haproxy === "" ? undefined : given.haproxy;
   for (const [flag, path] of [
     ...Object.entries({
       "--state-dir": stateDir,
@@ -215,6 +224,7 @@ function optionsOf(command: Command): DaemonOptions {
       "--socket": socket,
       "--cgroup-parent": cgroupParent,
     }),
+    ...(haproxyPath === undefined ? [] : [["--haproxy", haproxyPath] as const]),
     ...cdiSpecDirs.map((dir) => ["--cdi-spec-dir", dir] as const),
   ]) {
     if (!isAbsolute(path)) throw new SwarmError("InvalidArgument", `${flag} ${path} must be an absolute path`);
@@ -239,6 +249,7 @@ function optionsOf(command: Command): DaemonOptions {
     ...addresses,
     isListenAddrSet: command.getOptionValueSource("listenAddr") !== "default",
     isImagePortSet: given.imagePort !== undefined,
+    haproxyPath,
     ipForwardNoDrop: given.ipForwardNoDrop === true,
     bip: given.bip === undefined ? undefined : parseBip(given.bip),
     defaultAddressPools: parseAddressPools(given.defaultAddressPool),

@@ -53,7 +53,9 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 test("the package has the programs, the launchers, the demo image, the unit and the licence, and no sources", () => {
   const modes = new Map(packed.files.map(({ path, mode }) => [path, mode]));
-  const programs = ["tsswarm-shim", "tsswarm-init", "tsswarm-volume"].map((name) => `dist/build/${name}`);
+  const programs = ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "tsswarm-supervisor"].map(
+    (name) => `dist/build/${name}`,
+  );
   for (const path of [...programs, "deploy/bin/tsswarm", "deploy/bin/tsswarmd"])
     assert.equal((modes.get(path) ?? 0) & 0o111, 0o111, `${path} is missing or cannot be run`);
   const workers = ["network", "layer"].map((name) => `dist/${name}-worker.js`);

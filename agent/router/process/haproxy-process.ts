@@ -1,0 +1,179 @@
+// Runs HAProxy in master-worker mode under a supervisor. All state is in one directory, so a new daemon adopts a running
+// HAProxy just by using it.
+
+import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { withDeadline } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { HaproxyProcess } from "../types.ts";
+import { MASTER_SOCKET, type Processes, parseProcesses, sendToMaster } from "./master-socket.ts";
+import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
+import { findHaproxy } from "./program.ts";
+import { signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
+
+/** The workers' user and group. Neither Debian nor systemd assigns this ID, and it fits a 16-bit user namespace. */
+export const WORKER_ID = 65_523;
+/** The workers' root directory, relative to HAProxy's working directory. */
+export const JAIL = "jail";
+
+/** A link to the binary. Restarts and reloads execute it, so they follow a change of --haproxy. */
+const PROGRAM = "./haproxy";
+const COMMAND = [PROGRAM, "-W", "-S", `unix@${MASTER_SOCKET},mode,600`, "-f", "haproxy.cfg"];
+const POLL_MS = 20;
+const COMMAND_MS_MAX = 30_000;
+const LOAD_MS_MAX = 120_000;
+const STOP_GRACE_MS = 10_000;
+const KILL_MS_MAX = 10_000;
+/** How many polls to wait for a message to reach the file, or for a reloading master to accept commands. */
+const POLLS_MAX = 50;
+
+export interface HaproxyProcessOptions {
+  readonly runDir: string;
+  /** Default: the bundled HAProxy. */
+  readonly haproxyPath?: string | undefined;
+  /** How long `stop` waits for open connections. */
+  readonly stopGraceMs?: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Neither creates nor starts anything until `load` is called. */
+export function openHaproxyProcess(options: HaproxyProcessOptions): HaproxyProcess {
+  return new SupervisedHaproxy(options);
+}
+
+class SupervisedHaproxy implements HaproxyProcess {
+  readonly directory: string;
+  readonly confinement: readonly string[] = [`chroot ${JAIL}`, `uid ${WORKER_ID}`, `gid ${WORKER_ID}`];
+  readonly #options: HaproxyProcessOptions;
+  readonly #lock = new KeyedLock();
+
+  constructor(options: HaproxyProcessOptions) {
+    this.#options = options;
+    this.directory = join(options.runDir, "router");
+  }
+
+  isRunning(): Promise<boolean> {
+    return Promise.resolve(supervisorPid(this.directory) !== undefined);
+  }
+
+  load(parent: AbortSignal): Promise<void> {
+    const deadline = { clock: this.#options.clock, ms: LOAD_MS_MAX, what: "loading HAProxy's configuration", parent };
+    return this.#lock.run("", () => withDeadline(deadline, (signal) => this.#load(signal)));
+  }
+
+  async workers(signal: AbortSignal): Promise<Pick<Processes, "current" | "old">> {
+    for (let poll = 0; poll < POLLS_MAX && (await this.isRunning()); poll++) {
+      const found = await this.#processes(signal);
+      if (found !== undefined) return { current: found.current, old: found.old };
+      await this.#options.clock.sleep(POLL_MS, signal);
+    }
+    return { current: undefined, old: [] };
+  }
+
+  master(line: string, parent: AbortSignal): Promise<string> {
+    const deadline = { clock: this.#options.clock, ms: COMMAND_MS_MAX, what: "a command to HAProxy", parent };
+    return withDeadline(deadline, (signal) => sendToMaster({ directory: this.directory, line }, signal));
+  }
+
+  /** An abort ends the grace period early. */
+  stop(signal: AbortSignal): Promise<void> {
+    const { clock, stopGraceMs = STOP_GRACE_MS } = this.#options;
+    return this.#lock.run("", async () => {
+      const endMs = clock.monotonicMs() + stopGraceMs;
+      while (!signal.aborted && clock.monotonicMs() < endMs && signalSupervisor(this.directory, "stop"))
+        await clock.sleep(POLL_MS, new AbortController().signal);
+      await this.#kill();
+      await rm(this.directory, { recursive: true, force: true });
+    });
+  }
+
+  async #load(signal: AbortSignal): Promise<void> {
+    const { directory } = this;
+    const program = await findHaproxy(this.#options.haproxyPath, signal);
+    await prepareDirectory({ directory, program: program.path });
+    const messages = await followMessages(directory);
+    if (signalSupervisor(directory, "retry")) {
+      // Even a master that has only just restarted may have read the previous configuration.
+      await this.#reload(await this.#untilServing(messages, () => true, signal), signal);
+      return;
+    }
+    await startSupervisor(directory, COMMAND);
+    try {
+      await this.#untilServing(messages, () => true, signal);
+    } catch (error) {
+      await this.#kill();
+      throw error;
+    }
+    this.#options.logger.info(`started HAProxy ${program.version} from ${program.path}`);
+  }
+
+  async #reload(before: Processes, signal: AbortSignal): Promise<void> {
+    const messages = await followMessages(this.directory);
+    // HAProxy 2.6 closes the connection without a response, so the list of processes tells the outcome.
+    await this.#tryMaster("reload", signal);
+    const isLater = ({ master, reloads }: Processes): boolean => master !== before.master || reloads > before.reloads;
+    const after = await this.#untilServing(messages, isLater, signal);
+    if (after.current !== before.current) return;
+    for (let poll = 0; poll < POLLS_MAX && reasonIn(await messages()) === undefined; poll++)
+      await this.#options.clock.sleep(POLL_MS, signal);
+    const reason = reasonIn(await messages()) ?? `see ${join(this.directory, MESSAGES_FILE)}`;
+    throw new SwarmError("FailedPrecondition", `cannot reload HAProxy: ${reason}`);
+  }
+
+  /** Waits until the current worker responds. Throws if the master exits first. */
+  async #untilServing(
+    messages: () => Promise<string>,
+    isWanted: (processes: Processes) => boolean,
+    signal: AbortSignal,
+  ): Promise<Processes> {
+    for (;;) {
+      const found = await this.#processes(signal);
+      if (found?.current !== undefined && isWanted(found)) {
+        const info = await this.#tryMaster(`@!${found.current} show info`, signal);
+        if (info.includes(`\nPid: ${found.current}\n`)) return found;
+      }
+      const text = await messages();
+      const exit = (await this.isRunning()) ? exitIn(text) : "its supervisor exited";
+      if (exit !== undefined)
+        throw new SwarmError("FailedPrecondition", `cannot start HAProxy: ${reasonIn(text) ?? exit}`);
+      await this.#options.clock.sleep(POLL_MS, signal);
+    }
+  }
+
+  async #processes(signal: AbortSignal): Promise<Processes | undefined> {
+    return parseProcesses(await this.#tryMaster("show proc", signal));
+  }
+
+  /** Returns "" while the master is starting or reloading. */
+  #tryMaster(line: string, signal: AbortSignal): Promise<string> {
+    return this.master(line, signal).catch((error: unknown) => {
+      if (isSwarmError(error, "Unavailable")) return "";
+      throw error;
+    });
+  }
+
+  #kill(): Promise<void> {
+    const { clock } = this.#options;
+    return withDeadline({ clock, ms: KILL_MS_MAX, what: "killing HAProxy" }, async (signal) => {
+      while (signalSupervisor(this.directory, "kill")) await clock.sleep(POLL_MS, signal);
+    });
+  }
+}
+
+async function prepareDirectory({
+  directory,
+  program,
+}: Readonly<Record<"directory" | "program", string>>): Promise<void> {
+  await mkdir(join(directory, JAIL), { recursive: true, mode: 0o700 });
+  await chmod(directory, 0o700);
+  // Workers may connect to the sockets in it, but neither list nor change it.
+  await chmod(join(directory, JAIL), 0o711);
+  const link = join(directory, PROGRAM);
+  await rm(`${link}.tmp`, { force: true });
+  await symlink(program, `${link}.tmp`);
+  await rename(`${link}.tmp`, link);
+}

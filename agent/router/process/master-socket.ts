@@ -1,0 +1,69 @@
+// Sends commands to HAProxy's master socket, and parses its list of processes.
+
+import { open } from "node:fs/promises";
+import { connect } from "node:net";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+
+export const MASTER_SOCKET = "master.sock";
+const RESPONSE_BYTES_MAX = 64 * 1_048_576;
+
+export interface Processes {
+  readonly master: number;
+  /** Counts failed reloads too. */
+  readonly reloads: number;
+  readonly current: number | undefined;
+  readonly old: readonly number[];
+}
+
+/** Throws Unavailable if the master does not accept the command, as during a reload. */
+export async function sendToMaster(
+  { directory, line }: Readonly<Record<"directory" | "line", string>>,
+  signal: AbortSignal,
+): Promise<string> {
+  try {
+    // The directory's own path may be too long for a socket address.
+    await using handle = await open(directory, "r");
+    signal.throwIfAborted();
+    return await exchange({ path: `/proc/self/fd/${handle.fd}/${MASTER_SOCKET}`, line }, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (isSwarmError(error)) throw error;
+    const reason = (error as NodeJS.ErrnoException).code ?? errorText(error);
+    throw new SwarmError("Unavailable", `cannot reach HAProxy at ${directory}/${MASTER_SOCKET}: ${reason}`, {
+      cause: error,
+    });
+  }
+}
+
+async function exchange(
+  { line, path }: Readonly<Record<"path" | "line", string>>,
+  signal: AbortSignal,
+): Promise<string> {
+  const socket = connect({ path });
+  const abort = (): void => void socket.destroy(new Error("aborted"));
+  signal.addEventListener("abort", abort, { once: true });
+  try {
+    socket.end(`${line}\n`);
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of socket as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > RESPONSE_BYTES_MAX)
+        throw new SwarmError("ResourceExhausted", `HAProxy's response is larger than ${RESPONSE_BYTES_MAX} bytes`);
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks).toString("utf8");
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
+}
+
+/** Parses the response to `show proc`. Returns undefined if a reload cut it off. */
+export function parseProcesses(text: string): Processes | undefined {
+  const [, master, reloads] = /^(\d+) +master +(\d+)/m.exec(text) ?? [];
+  if (master === undefined || !text.includes("# workers")) return undefined;
+  const [current = [], old = []] = text
+    .split("# old workers")
+    .map((section) => (section.match(/^\d+(?= +worker )/gm) ?? []).map(Number));
+  return { master: Number(master), reloads: Number(reloads), current: current[0], old };
+}

@@ -1,0 +1,52 @@
+// Finds the HAProxy binary and checks that it can serve routes.
+
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { findInstalled } from "../../../proto/base/installed.ts";
+
+const ROOT = join(import.meta.dirname, import.meta.url.endsWith(".ts") ? "../../.." : "..");
+/** Where the packages and deploy/setup.mjs put it. */
+const BUNDLED = ["haproxy/haproxy", "node_modules/.cache/tsswarm/haproxy/haproxy"];
+const FEATURES = ["OPENSSL", "LUA"];
+const CHECK_MS_MAX = 20_000;
+const FIX = "install HAProxy 2.6 or 3.0 with OpenSSL and Lua, and select it with tsswarmd --haproxy PATH";
+
+export interface HaproxyProgram {
+  readonly path: string;
+  readonly version: string;
+}
+
+/** Uses `path`, else the bundled HAProxy, else the host's. Throws FailedPrecondition if it is missing or unsuitable. */
+export async function findHaproxy(path: string | undefined, signal: AbortSignal): Promise<HaproxyProgram> {
+  const found =
+    path ??
+    BUNDLED.map((name) => join(ROOT, name)).find((file) => existsSync(file)) ??
+    findInstalled("haproxy", process.env);
+  if (found === undefined) throw new SwarmError("FailedPrecondition", `HAProxy is not installed; ${FIX}`);
+  if (!existsSync(found)) throw unusable(found, "it does not exist");
+  const { stdout } = await promisify(execFile)(found, ["-vv"], { signal, timeout: CHECK_MS_MAX }).catch(
+    (error: unknown) => {
+      signal.throwIfAborted();
+      throw unusable(found, errorText(error).trim().split("\n").at(-1) ?? "");
+    },
+  );
+  return checkBuild({ path: found, description: stdout });
+}
+
+/** `description` is the output of `haproxy -vv`. */
+export function checkBuild({ description, path }: Readonly<Record<"path" | "description", string>>): HaproxyProgram {
+  const [, version, major, minor] = /^HA-?Proxy version ((\d+)\.(\d+)\S*)/m.exec(description) ?? [];
+  if (version === undefined) throw unusable(path, "it does not report an HAProxy version");
+  if (Number(major) * 100 + Number(minor) < 206) throw unusable(path, `version ${version} is too old`);
+  const words = new Set(description.split(/\s+/));
+  const missing = FEATURES.filter((name) => !words.has(`+${name}`));
+  if (missing.length > 0) throw unusable(path, `it was built without ${missing.join(" and ")}`);
+  return { path, version };
+}
+
+function unusable(path: string, reason: string): SwarmError {
+  return new SwarmError("FailedPrecondition", `cannot use ${path} as HAProxy: ${reason}; ${FIX}`);
+}
