@@ -14,10 +14,12 @@ import type { Random } from "../proto/base/random.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
+import type { RoutersService } from "../proto/gen/routes.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type NormalizedNode, type NormalizedTask, normalizeNode } from "../proto/model/objects.ts";
+import { isTerminal } from "../proto/model/task/state.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { Executor } from "./exec/executor.ts";
 import { notifyLeave } from "./leave.ts";
@@ -27,6 +29,7 @@ import { ManagerAddresses } from "./managers.ts";
 import { ShutdownNotice } from "./shutdown-notice.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFollower, runSession } from "./session.ts";
+import type { RouterLink } from "./router-link.ts";
 import { Streams } from "./streams.ts";
 import { type ServeApi, type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";
 
@@ -42,6 +45,8 @@ const MAX_DELAY_HEARTBEATS = 1.5;
 
 /** How long a node that leaves or shuts down waits for other nodes to confirm that they no longer route to it. */
 const DRAIN_TIMEOUT_MS = 10_000;
+/** The same limit while the node has routed tasks, whose open requests may take longer. */
+const ROUTED_DRAIN_TIMEOUT_MS = 120_000;
 /** How long a node that shuts down waits for the leader to store its tasks' last statuses. */
 const REPORT_TIMEOUT_MS = 5_000;
 
@@ -50,6 +55,8 @@ export interface ManagerLink {
   readonly client: Client<typeof DispatcherService>;
   /** If absent, the agent does not watch networks. */
   readonly networks?: Client<typeof NetworksService>;
+  /** If absent, the agent sends no router reports. */
+  readonly routers?: Client<typeof RoutersService>;
   /** If absent, the agent does not report its images. */
   readonly images?: Client<typeof ImageSourcesService>;
   close(): void;
@@ -65,6 +72,7 @@ export interface AgentOptions {
   readonly executor: Executor;
   /** Watches the cluster's networks. */
   readonly networks?: NetworkFollower;
+  readonly router?: Pick<RouterLink, "connect" | "drain">;
   /** Reports local images to the leader and learns which nodes have other images. */
   readonly images?: ImageFollower;
   /** Reports this node's volumes. */
@@ -181,6 +189,12 @@ export class Agent {
     this.#wake.raise();
   }
 
+  /** Call this before `leave`, outside its timeout. Waits for load balancers and for routed tasks' open requests. */
+  async drainRoutes(signal: AbortSignal): Promise<void> {
+    await this.#options.router?.drain(signal);
+    if (this.#connection.kind === "connected" && this.#hasRoutedTasks()) await this.#drainTraffic(signal);
+  }
+
   /**
    * Leaves the cluster: drains traffic, ends the session, stops and removes all tasks, and notifies the managers. `run`
    * then stays idle.
@@ -203,7 +217,7 @@ export class Agent {
    */
   async prepareShutdown(signal: AbortSignal): Promise<void> {
     if (this.#connection.kind !== "connected") this.#wake.raise();
-    await this.#shutdown.give(signal);
+    await Promise.all([this.#shutdown.give(signal), this.#options.router?.drain(signal)]);
     if (this.#connection.kind === "connected") await this.#drainTraffic(signal);
   }
 
@@ -225,10 +239,15 @@ export class Agent {
     }
   }
 
+  #hasRoutedTasks(): boolean {
+    return this.tasks().some(({ routeTargets, status }) => routeTargets !== undefined && !isTerminal(status.state));
+  }
+
   async #drainTraffic(parent: AbortSignal): Promise<void> {
     const { clock, logger, networks } = this.#options;
     try {
-      const bound = { clock, ms: DRAIN_TIMEOUT_MS, what: "draining traffic from this node", parent };
+      const ms = this.#hasRoutedTasks() ? ROUTED_DRAIN_TIMEOUT_MS : DRAIN_TIMEOUT_MS;
+      const bound = { clock, ms, what: "draining traffic from this node", parent };
       await withDeadline(bound, async (signal) => networks?.withdrawAll?.(signal));
     } catch (error) {
       parent.throwIfAborted();
@@ -296,9 +315,10 @@ export class Agent {
 
   /** Runs sessions over one connection until one fails or the manager redirects to the leader. */
   async #runSessions(address: string, signal: AbortSignal): Promise<Redirect> {
-    const { clock, executor, logger, networks: follower } = this.#options;
+    const { clock, executor, logger, networks: follower, router } = this.#options;
     const link = this.#options.dial(address);
-    const networks = link.networks && follower && { client: link.networks, follower };
+    const routing = link.routers && router && { routing: { client: link.routers, router } };
+    const networks = link.networks && follower && { client: link.networks, follower, ...routing };
     const images = link.images && this.#options.images && { client: link.images, follower: this.#options.images };
     const streams = new Streams({ client: link.client, worker: this.#worker, logger, signal });
     executor.connect?.((taskId, until) =>

@@ -16,6 +16,7 @@ import {
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
+import type { RoutersService } from "../proto/gen/routes.ts";
 import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
@@ -26,8 +27,11 @@ import {
   normalizeRegistryCredential,
   normalizeTask,
 } from "../proto/model/objects.ts";
+import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
+import type { WithdrawTask } from "./network/withdrawals.ts";
+import type { RouterLink } from "./router-link.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
@@ -80,6 +84,8 @@ export interface SessionOptions {
 export interface NetworkLink {
   readonly client: Client<typeof NetworksService>;
   readonly follower: NetworkFollower;
+  /** If absent, this node sends no router reports. */
+  readonly routing?: { readonly client: Client<typeof RoutersService>; readonly router: Pick<RouterLink, "connect"> };
 }
 
 /** The local image reporter, and its client for the leader. */
@@ -109,11 +115,7 @@ export interface NetworkFollower {
   /** Applies an update. Returns the sequence number to acknowledge, or undefined if there is none. */
   take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined>;
   /** `uplink` asks the leader to stop routing connections to a task. It is undefined while there is no session. */
-  connect(
-    uplink: ((taskId: string, signal: AbortSignal) => Promise<void>) | undefined,
-    reportPorts?: () => Promise<void>,
-    guests?: AttachmentClient,
-  ): void;
+  connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, guests?: AttachmentClient): void;
   /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
   programPorts?(): readonly string[];
   /** The latest results of probing other nodes. If absent, the node does not probe. */
@@ -237,7 +239,7 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
 }
 
 async function followNetworks(
-  { client, follower }: NetworkLink,
+  { client, follower, routing }: NetworkLink,
   sessionId: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -245,8 +247,13 @@ async function followNetworks(
     const programPorts = [...(follower.programPorts?.() ?? [])];
     await client.acknowledge({ sessionId, sequence, programPorts }, { signal, timeoutMs: REPLY_TIMEOUT_MS });
   };
-  const withdraw = async (taskId: string, until: AbortSignal): Promise<void> => {
-    await client.withdraw({ sessionId, taskId }, { signal: until, timeoutMs: WITHDRAW_MS_MAX });
+  const withdraw: WithdrawTask = async (taskId, until, routed) => {
+    // A routed task's call is repeated in the next session.
+    const call =
+      routed === undefined
+        ? { signal: until, timeoutMs: WITHDRAW_MS_MAX }
+        : { signal: AbortSignal.any([until, signal]), timeoutMs: WITHDRAW_MS_MAX + DRAIN_TIMEOUT_MS_MAX };
+    await client.withdraw({ sessionId, taskId, waitedMs: routed?.waitedMs ?? 0 }, call);
   };
   const bounded = (until: AbortSignal): { readonly signal: AbortSignal; readonly timeoutMs: number } => ({
     signal: until,
@@ -262,6 +269,9 @@ async function followNetworks(
   };
   // Acknowledging sequence 0 reports the ports without changing what was already acknowledged.
   follower.connect(withdraw, () => acknowledge(0), guests);
+  routing?.router.connect(async (routerReport, until) => {
+    await routing.client.report({ sessionId, report: routerReport }, bounded(AbortSignal.any([until, signal])));
+  });
   try {
     for await (const message of client.table({ sessionId }, { signal })) {
       const sequence = await follower.take(message, signal);
@@ -270,6 +280,7 @@ async function followNetworks(
     }
   } finally {
     follower.connect(undefined);
+    routing?.router.connect(undefined);
   }
   throw streamEnded("network update stream");
 }

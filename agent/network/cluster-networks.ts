@@ -9,7 +9,7 @@ import {
   type NetworkSandbox,
   isInternalOnly,
 } from "./component.ts";
-import { abortable, withDeadline } from "../../proto/base/abort.ts";
+import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -33,6 +33,7 @@ import { NetworkComponents } from "./components.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
+import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 
 export interface ClusterNetworksOptions {
   /** `<state>/network`. */
@@ -40,6 +41,8 @@ export interface ClusterNetworksOptions {
   readonly bridge: DefaultBridge;
   /** Creates the components once the table has this node's data path and ingress addresses. */
   readonly components: (self: NodeEntry) => readonly NetworkComponent[];
+  /** Called after the components have applied a table from the leader. */
+  readonly onApplied?: (table: NetworkTableCopy) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -49,9 +52,6 @@ export interface ClusterListener {
   onTable(): void;
   onLeave(signal: AbortSignal): Promise<void>;
 }
-
-/** Asks the leader to stop routing traffic to a task. */
-export type WithdrawTask = (taskId: string, signal: AbortSignal) => Promise<void>;
 
 /** Interval between comparisons of the kernel with the table. */
 const REPAIR_MS = 10_000;
@@ -76,7 +76,7 @@ export class ClusterNetworks {
   /** Waiters to notify when the table changes. */
   readonly #newer: Set<Notifier> = new Set();
   readonly #components: NetworkComponents;
-  #uplink: WithdrawTask | undefined;
+  readonly #withdrawals: Withdrawals;
   /** Reports `programPorts` to the leader. */
   #reportPorts: (() => Promise<void>) | undefined;
   #leader: AttachmentClient | undefined;
@@ -101,6 +101,7 @@ export class ClusterNetworks {
     this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node, lock: this.#turn });
     this.#components = new NetworkComponents({ make: options.components, table: () => this.#table, logger });
     this.#file = new TableFile(options);
+    this.#withdrawals = new Withdrawals(clock);
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -153,7 +154,7 @@ export class ClusterNetworks {
 
   /** Sets the links to the leader. They are undefined while no manager is connected. */
   connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, leader?: AttachmentClient): void {
-    this.#uplink = uplink;
+    this.#withdrawals.connect(uplink);
     this.#leader = leader;
     this.#reportPorts = reportPorts;
   }
@@ -177,6 +178,7 @@ export class ClusterNetworks {
       const followed = await this.#components.follow(self, changes, signal).finally(() => {
         if (message.resultsIn > 0) this.#file.note(() => this.#table.encode(), this.#table.encodeChanges(changes));
       });
+      if (message.resultsIn > 0) this.#options.onApplied?.(this.#table);
       if (message.complete) this.#listener?.onTable();
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;
@@ -233,15 +235,12 @@ export class ClusterNetworks {
     await this.#attachNetworks(request, "as found", signal);
   }
 
-  /**
-   * Resolves once no node routes new connections to the container. Does not reject just because no manager is
-   * connected.
-   */
+  /** Resolves once no node routes new connections to the container, and no router has a request open to it. */
   async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
     if (!this.#reachable.has(containerId)) return;
-    const wiring = this.#components.attached.get(containerId);
-    if (wiring !== undefined && this.#uplink !== undefined)
-      await abortable(this.#uplink(wiring.taskId, signal), signal);
+    const taskId = this.#components.attached.get(containerId)?.taskId ?? "";
+    if (this.#table.endpoints.get(taskId)?.http !== undefined) await this.#withdrawals.drain(taskId, signal);
+    else if (taskId !== "") await this.#withdrawals.withdraw(taskId, signal);
     await this.#options.clock.sleep(DRAIN_MS, signal);
   }
 
@@ -250,6 +249,7 @@ export class ClusterNetworks {
   }
 
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
+    this.#withdrawals.forget(this.#components.attached.get(containerId)?.taskId ?? "");
     this.#reachable.delete(containerId);
     this.#running.delete(containerId);
     await this.#turn.run(() => this.#components.detach(containerId, signal), signal);

@@ -19,6 +19,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
+import { DRAIN_TIMEOUT_MS_MAX } from "../../proto/model/routes/drain.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
 import { type HealthRecord, writeHealth } from "../container/health/file.ts";
@@ -407,8 +408,10 @@ export class ContainerController implements Controller {
   async #quiesce(signal: AbortSignal): Promise<void> {
     if (this.#withdrawn) return;
     const { clock, logger, network } = this.#deps;
+    // The leader limits the wait for a routed task's requests.
+    const ms = DRAIN_TIMEOUT_MS + (this.#task.routeTargets === undefined ? 0 : DRAIN_TIMEOUT_MS_MAX);
     try {
-      await withDeadline({ clock, ms: DRAIN_TIMEOUT_MS, what: "draining traffic", parent: signal }, (soon) =>
+      await withDeadline({ clock, ms, what: "draining traffic", parent: signal }, (soon) =>
         abortable(network.withdraw(this.#unit.id, soon), soon),
       );
     } catch (error) {

@@ -204,9 +204,10 @@ export class AllocatePass implements Pass {
     const held = run.gate?.reasonFor(task, service);
     if (held !== undefined) return this.#hold(tx, task, { error: held, waitsFor: RESTORE, limit: run.limit });
     const ports = portsOfNewTask(tx, task, service);
-    const isPublished = ports.some(isIngressPort);
-    const ingress = isPublished ? this.#ingress(tx) : undefined;
-    if (isPublished && ingress === undefined)
+    // Routers reach a task at its ingress address.
+    const needsIngress = ports.some(isIngressPort) || task.routeTargets !== undefined;
+    const ingress = needsIngress ? this.#ingress(tx) : undefined;
+    if (needsIngress && ingress === undefined)
       return this.#hold(tx, task, {
         error: "the cluster has no ingress network yet",
         waitsFor: INGRESS,

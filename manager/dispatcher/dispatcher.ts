@@ -310,7 +310,7 @@ export class Dispatcher {
   }
 
   async #withdraw(
-    { sessionId, taskId }: WithdrawRequest,
+    { sessionId, taskId, waitedMs }: WithdrawRequest,
     { caller, signal }: CallContext,
   ): Promise<{ readonly unacknowledgedNodeIds: readonly string[] }> {
     const { nodeId } = this.#current(caller, sessionId);
@@ -318,7 +318,7 @@ export class Dispatcher {
     const task = this.#options.store.view().tasks.get(taskId);
     if (task !== undefined && task.nodeId !== nodeId)
       throw new SwarmError("PermissionDenied", `task ${taskId} is not on node ${nodeId}`);
-    return { unacknowledgedNodeIds: await this.#feed().withdraw(taskId, signal) };
+    return { unacknowledgedNodeIds: await this.#feed().withdraw(taskId, signal, waitedMs) };
   }
 
   #storedLevel(): number | undefined {

@@ -15,6 +15,7 @@ import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
+import { routeTargetsOf } from "../../proto/model/routes/targets.ts";
 import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update/failure.ts";
 
@@ -61,6 +62,7 @@ export function newTask(
     serviceName: service.spec.name,
     serviceLabels: service.spec.labels,
     defaultLog: tx.clusters.all()[0]?.spec.defaultLog ?? {},
+    routeTargets: like === undefined ? routeTargetsOf(service.spec) : like.routeTargets,
     status: TaskStatus.create({ state: TaskState.NEW, atMs: now, message: "created" }),
     desiredState: waits ? TaskState.READY : TaskState.RUNNING,
     notBeforeMs: delayMs > 0 ? now + delayMs : 0,

@@ -15,6 +15,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
+import { drainLimitMs } from "../../proto/model/routes/drain.ts";
 import {
   afterRestart,
   mayRestart,
@@ -181,7 +182,8 @@ function startsAt(tx: ReadTx, current: NormalizedTask, now: UnixMs): UnixMs {
   const stopped = before.map((task) => {
     if (sharesExclusiveResource(current, task)) return Infinity;
     const graceMs = task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
-    const waitMs = Math.max(STOP_WAIT_MIN_MS, graceMs + STOP_MARGIN_MS);
+    const drainMs = task.routeTargets === undefined ? 0 : drainLimitMs(tx.services.get(task.serviceId));
+    const waitMs = Math.max(STOP_WAIT_MIN_MS, drainMs + graceMs + STOP_MARGIN_MS);
     // A standby predates the request to stop its predecessor, which is that task's last update.
     const since = task.id === current.replaces ? task.meta.updatedAtMs : current.meta.createdAtMs;
     return Math.min(since, now) + waitMs;

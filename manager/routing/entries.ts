@@ -2,7 +2,7 @@
 
 import { equalValues } from "../../proto/base/equal.ts";
 import type { HttpEndpoint } from "../../proto/gen/networks.ts";
-import { RouterConfig } from "../../proto/gen/route-specs.ts";
+import { type RouteTarget, RouterConfig } from "../../proto/gen/route-specs.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry } from "../../proto/gen/routes.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { canaryShare, isCanaryTask } from "../../proto/model/routes/canary.ts";
@@ -49,14 +49,23 @@ export function certificateEntry(certificate: NormalizedCertificate): Certificat
 /** A task whose routes are gone has no targets, but routers still report its open requests. */
 export function httpEndpoint(task: NormalizedTask, service: NormalizedService | undefined): HttpEndpoint | undefined {
   if (task.routeTargets === undefined) return undefined;
+  // A kept task's routes may be newer than the restored backup. Routers keep the routes that a task names.
+  if (task.kept !== undefined && service?.pendingDelete !== true) {
+    const named = task.routeTargets.targets.map((each) => ({ ...each, route: routeId(task.serviceId, each.route) }));
+    const known = service === undefined ? [] : targetsOf(task, service);
+    return { targets: [...new Map([...known, ...named].map((each) => [each.route, each])).values()], canary: false };
+  }
   if (service === undefined) return { targets: [], canary: false };
-  const listeners = listenersOf(task, service.spec);
-  const targets = liveRoutes(service).flatMap((route, index) => {
+  return { targets: targetsOf(task, service), canary: isCanaryTask(service, task) };
+}
+
+function targetsOf(task: NormalizedTask, service: NormalizedService): readonly RouteTarget[] {
+  const listeners = listenersOf(task, service);
+  return liveRoutes(service).flatMap((route, index) => {
     const listener = listeners[index];
     if (listener === undefined) return [];
     return { route: routeId(service.id, route), port: listener.port, protocol: listener.protocol };
   });
-  return { targets, canary: isCanaryTask(service, task) };
 }
 
 /** Whether a change to a service can change `httpEndpoint` for its tasks. */
@@ -65,5 +74,6 @@ export function changesHttpEndpoints(
   after: NormalizedService | undefined,
 ): boolean {
   if (!equalValues(liveRoutes(before), liveRoutes(after))) return true;
+  if (!equalValues(before?.previousSpec?.routes, after?.previousSpec?.routes)) return true;
   return [before, after].some((service) => service?.updateStatus?.trafficCanary !== undefined);
 }

@@ -69,10 +69,10 @@ function routeStatus({ clock, routers, store }: ListRoutesDeps, entry: RouteEntr
 
 /** `index` is the route's position in the service's spec. */
 function servingTasks(view: ReadTx, serviceId: string, index: number): number {
-  const spec = view.services.get(serviceId)?.spec;
-  if (spec === undefined) return 0;
+  const service = view.services.get(serviceId);
+  if (service === undefined) return 0;
   const serving = view.tasks.byService(serviceId).filter(isServing);
-  return serving.filter((task) => listenersOf(task, spec)[index] !== undefined).length;
+  return serving.filter((task) => listenersOf(task, service)[index] !== undefined).length;
 }
 
 function nameOf({ config }: RouteStatus): string {

@@ -1,11 +1,10 @@
 // Finds the routes and the routers in the stored state. Pure.
 
 import { sha256Hex } from "../../proto/base/sha256.ts";
-import { RouteConfig } from "../../proto/gen/route-specs.ts";
+import type { RouteConfig } from "../../proto/gen/route-specs.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
-import { drainTimeoutMs } from "../../proto/model/routes/defaults.ts";
 import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
 import { ROUTING_LEVEL } from "../../proto/model/routes/targets.ts";
 import { meetsConstraints, parseConstraint } from "../../proto/model/service/constraint.ts";
@@ -13,9 +12,9 @@ import { meetsConstraints, parseConstraint } from "../../proto/model/service/con
 /** 128 bits, so that a deployer cannot choose a path whose ID is that of another route. */
 const ID_LENGTH = 32;
 
-/** `serviceId` is empty for the dashboard's route. */
-export function routeId(serviceId: string, route: RouteConfig): string {
-  return sha256Hex(`${serviceId} ${routeName(route)}`).slice(0, ID_LENGTH);
+/** `serviceId` is empty for the dashboard's route. `route` may be its name. */
+export function routeId(serviceId: string, route: RouteConfig | string): string {
+  return sha256Hex(`${serviceId} ${typeof route === "string" ? route : routeName(route)}`).slice(0, ID_LENGTH);
 }
 
 /** A service that is being removed has none, so that another may take its hosts at once. */
@@ -31,11 +30,4 @@ export function isRouter(node: NormalizedNode, constraints: readonly string[]): 
 
 export function isDraining({ description, spec }: NormalizedNode): boolean {
   return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown === true;
-}
-
-/** How long a routed task's stop waits for its open requests: the longest timeout of the routes that it served. */
-export function drainLimitMs(service: NormalizedService | undefined): number {
-  const specs = [service?.spec, service?.previousSpec];
-  const routes = specs.map((spec) => (spec === undefined ? [] : routesOf(spec))).find(({ length }) => length > 0);
-  return Math.max(...(routes ?? [RouteConfig.create()]).map(drainTimeoutMs));
 }

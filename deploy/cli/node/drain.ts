@@ -5,6 +5,7 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { type Context, print, warn } from "../context.ts";
 import { printPlan } from "../service/plan.ts";
 import { changeNode } from "./change.ts";
+import { untilRoutersDrained } from "./drain-routers.ts";
 import { untilDrained } from "./drain-wait.ts";
 import { nodeRef } from "./ref.ts";
 
@@ -32,6 +33,7 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   if (!wait) return;
   try {
     await untilDrained(context, names, { force });
+    await untilRoutersDrained(context, names);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     print(context, `Operation continuing in background.\nUse \`tsswarm node ps ${refs.join(" ")}\` to check progress.`);

@@ -15,7 +15,7 @@ import { compareText } from "../text.ts";
 /** Address usage, in percent, at which warnings begin. */
 const NEARLY_FULL = 75;
 
-/** Returns the attached services. For the ingress network, these are the services with ingress ports. */
+/** Returns the attached services. For the ingress network, these are the services with ingress ports or routes. */
 export function servicesOn(view: ReadTx, network: NormalizedNetwork): readonly NormalizedService[] {
   return view.services.all().filter((service) => usesNetwork(service, network));
 }

@@ -11,6 +11,7 @@ import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
+import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -221,7 +222,7 @@ function statusWithoutRestart(
 }
 
 function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
-  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports);
+  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports) && sameRouteTargets(a, b);
 }
 
 /**
@@ -232,7 +233,9 @@ function withTasksOf(
   spec: NormalizedServiceSpec,
   earlier: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec | undefined {
-  return earlier === undefined ? undefined : { ...spec, task: earlier.task, endpoint: earlier.endpoint };
+  if (earlier === undefined) return undefined;
+  const routes = sameRouteTargets(spec, earlier) ? {} : { routes: earlier.routes };
+  return { ...spec, task: earlier.task, endpoint: earlier.endpoint, ...routes };
 }
 
 /** Jobs have no rollback status, because their next run simply uses the other spec. */

@@ -7,8 +7,8 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import { drainLimitMs } from "../../../proto/model/routes/drain.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
-import { drainLimitMs } from "../../routing/stored-routes.ts";
 import type { Store, StoreCommit } from "../../store/store.ts";
 import { BatchWindow } from "../batch-window.ts";
 import { KeptEntries } from "../restore/kept-entries.ts";
@@ -196,16 +196,17 @@ export class NetworkFeed {
    * expires. For a routed task, also waits until the routers have finished its requests. Returns the ids of nodes that
    * may still use it.
    */
-  async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
+  async withdraw(taskId: string, signal: AbortSignal, waitedMs = 0): Promise<readonly string[]> {
     this.#invalidate(this.#catalog.withdraw(taskId));
-    return allOf([this.#untilWithdrawn(taskId, signal), this.#untilDrained(taskId, signal)]);
+    return allOf([this.#untilWithdrawn(taskId, signal), this.#untilDrained(taskId, signal, waitedMs)]);
   }
 
-  async #untilDrained(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
+  async #untilDrained(taskId: string, signal: AbortSignal, waitedMs: number): Promise<readonly string[]> {
     const { services, tasks } = this.#options.store.view();
     const task = tasks.get(taskId);
     if (task?.routeTargets === undefined || endpointLocation(task) === undefined) return [];
-    const late = await this.routers.untilDrained(taskId, { ms: drainLimitMs(services.get(task.serviceId)), signal });
+    const ms = drainLimitMs(services.get(task.serviceId)) - Math.max(0, waitedMs);
+    const late = await this.routers.untilDrained(taskId, { ms, signal });
     if (late.length > 0)
       this.#options.logger.warn("timed out waiting for routers to finish a task's requests", {
         task: taskId,

@@ -31,6 +31,8 @@ export function checkReportedTask(task: Task): Task {
   const ports = [...task.ports, ...(service?.ports ?? [])];
   if (ports.some(({ publishedPort, targetPort }) => Math.max(publishedPort, targetPort) > PORT_MAX))
     throw invalid(`a port greater than ${PORT_MAX}`);
+  const { targets = [] } = task.routeTargets ?? {};
+  if (targets.some(({ port }) => port === 0 || port > PORT_MAX)) throw invalid("a route with an invalid port");
   // An agent that first received a task as orphaned reports that state back.
   const state = status.state === TaskState.ORPHANED ? TaskState.SHUTDOWN : status.state;
   return { ...task, status: checkStatus({ ...status, state }) };

@@ -9,9 +9,10 @@ import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
+import { routeTargetsOf, sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import type { Slot } from "../slots.ts";
 
-export type TaskVersion = Pick<NormalizedTask, "spec" | "specVersion" | "ports">;
+export type TaskVersion = Pick<NormalizedTask, "spec" | "specVersion" | "ports" | "routeTargets">;
 
 /** Returns the version for the successor of `old`, or undefined for the latest. */
 export function versionAfter(tx: ReadTx, service: NormalizedService, old: NormalizedTask): TaskVersion | undefined {
@@ -40,5 +41,6 @@ export function versionForNewSlot(tx: ReadTx, service: NormalizedService): TaskV
   if (peer !== undefined || status?.canary === 0) return peer;
   // A dynamically assigned ingress port was released with the version's last task.
   const ports = earlier.endpoint.ports.filter((port) => !isIngressPort(port) || port.publishedPort !== 0);
-  return sameButPlacement(spec, service.spec.task) ? undefined : { spec, specVersion: 0, ports };
+  if (sameButPlacement(spec, service.spec.task) && sameRouteTargets(earlier, service.spec)) return undefined;
+  return { spec, specVersion: 0, ports, routeTargets: routeTargetsOf(earlier) };
 }

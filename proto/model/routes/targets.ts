@@ -9,10 +9,11 @@ import { routeName, routesOf } from "./routes.ts";
 /** The format level that routers and the nodes of routed tasks need. */
 export const ROUTING_LEVEL = 3;
 
+type Routed = Pick<ServiceSpec, "routes">;
 type Listener = Pick<RouteTarget, "port" | "protocol">;
 
 /** Returns what a new task records, or undefined if the service has no routes. */
-export function routeTargetsOf(spec: Pick<ServiceSpec, "routes">): RouteTargets | undefined {
+export function routeTargetsOf(spec: Routed): RouteTargets | undefined {
   const targets = routesOf(spec).map((route) => ({
     route: routeName(route),
     port: route.port,
@@ -22,27 +23,33 @@ export function routeTargetsOf(spec: Pick<ServiceSpec, "routes">): RouteTargets 
 }
 
 /** Whether the task listens on exactly the ports, and with the protocols, that the routes use. */
-export function hasRouteTargets(task: Pick<Task, "routeTargets">, spec: Pick<ServiceSpec, "routes">): boolean {
-  const recorded = task.routeTargets?.targets ?? [];
-  const routes = routesOf(spec);
-  return (
-    recorded.every((target) => routes.some((route) => isSame(route, target))) &&
-    routes.every((route) => recorded.some((target) => isSame(route, target)))
-  );
+export function hasRouteTargets(task: Pick<Task, "routeTargets">, spec: Routed): boolean {
+  return isSameSet(task.routeTargets?.targets ?? [], routesOf(spec));
 }
 
-/** Returns where the task serves each of the spec's routes, or undefined for a route that it does not serve. */
+/** Whether tasks can serve the routes of both specs without being replaced. */
+export function sameRouteTargets(a: Routed, b: Routed): boolean {
+  return isSameSet(routesOf(a), routesOf(b));
+}
+
+/** Returns where the task serves each of the service's routes, or undefined for a route that it does not serve. */
 export function listenersOf(
   task: Pick<Task, "routeTargets">,
-  spec: Pick<ServiceSpec, "routes">,
+  { previousSpec, spec }: { readonly spec: Routed; readonly previousSpec?: Routed | undefined },
 ): readonly (Listener | undefined)[] {
   // A task that will not be replaced must follow a route that moves to another of its ports.
   if (hasRouteTargets(task, spec)) return routesOf(spec);
-  const recorded = task.routeTargets?.targets ?? [];
+  // Routes may have been renamed since the task was created, and the previous spec has their latest names.
+  const isPrevious = previousSpec !== undefined && hasRouteTargets(task, previousSpec);
+  const recorded = (isPrevious ? routeTargetsOf(previousSpec) : task.routeTargets)?.targets ?? [];
   return routesOf(spec).map((route) => {
     const name = routeName(route);
     return recorded.find((target) => target.route === name) ?? recorded.find(({ port }) => port === route.port);
   });
+}
+
+function isSameSet(a: readonly Listener[], b: readonly Listener[]): boolean {
+  return a.every((x) => b.some((y) => isSame(x, y))) && b.every((y) => a.some((x) => isSame(x, y)));
 }
 
 function isSame(a: Listener, b: Listener): boolean {

@@ -12,11 +12,12 @@ import {
   type RouterConfig,
 } from "../../gen/route-specs.ts";
 import { routerPorts } from "./defaults.ts";
+import { DRAIN_TIMEOUT_MS_MAX } from "./drain.ts";
 import { hostProblem, isWildcard, pathProblem, quoted } from "./hosts.ts";
 
 const HOSTS_MAX = 20;
 const RANGES_MAX = 64;
-const WAIT_MAX_MS = { "drain-timeout": 3_600_000, "the drain delay": 300_000 };
+const WAIT_MAX_MS = { "drain-timeout": DRAIN_TIMEOUT_MS_MAX, "the drain delay": 300_000 };
 const SECRET_NAME = /^[\w.-]{1,255}$/;
 
 /** Why the route is invalid. Undefined if it is valid. */

@@ -5,6 +5,7 @@ import { equalValues } from "../../base/equal.ts";
 import type { PortConfig } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../objects.ts";
 import { isIngressPort } from "../network/port.ts";
+import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
 import { STACK_LABEL } from "../service/stack.ts";
 import { isRollback } from "../service/update-plan.ts";
@@ -13,7 +14,7 @@ import { TaskState } from "./state.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
-  if (!canHavePorts(task, service)) return false;
+  if (!canHavePorts(task, service) || !hasRouteTargets(task, service.spec)) return false;
   if (task.specVersion === service.specVersion) return true;
   const spec = service.spec.task;
   if (!keepsOlderLog(task, service)) return sameButPlacement(task.spec, spec);

@@ -1,0 +1,29 @@
+// Keeps the routes of kept tasks working during a restore hold. The restored leader lacks routes that are newer than its
+// backup, but those tasks still name them as targets, so a router goes on using the entries that it had. Pure.
+
+import type { RouteEntry } from "../proto/gen/routes.ts";
+import type { RoutingTable } from "./router/types.ts";
+
+/** A kept route takes precedence over the backup's routes for the same host and path. */
+export function withKeptRoutes(table: RoutingTable, before: RoutingTable | undefined): RoutingTable {
+  const gone = [...(before?.routes.values() ?? [])].filter(({ id }) => !table.routes.has(id));
+  if (before === undefined || gone.length === 0) return table;
+  const targeted = new Set(
+    table.endpoints.values().flatMap(({ http }) => http?.targets.map(({ route }) => route) ?? []),
+  );
+  const kept = gone.filter(({ id }) => targeted.has(id));
+  const claims = new Set(kept.flatMap(claimsOf));
+  const routes = [...table.routes.values()].filter((route) => !claimsOf(route).some((claim) => claims.has(claim)));
+  const hosts = new Set(kept.flatMap(({ config }) => config?.hosts ?? []));
+  for (const { host } of table.certificates.values()) hosts.delete(host);
+  const certificates = before.certificates.entries().filter(([, { host }]) => hosts.has(host));
+  return {
+    ...table,
+    routes: new Map([...routes, ...kept].map((route) => [route.id, route])),
+    certificates: new Map([...table.certificates, ...certificates]),
+  };
+}
+
+function claimsOf({ config }: RouteEntry): readonly string[] {
+  return config?.hosts.map((host) => `${host}${config.path}`) ?? [];
+}

@@ -1,0 +1,74 @@
+// Connects the router to the leader: passes it the routing part of each network table, and sends its reports.
+
+import { SwarmError } from "../proto/base/errors.ts";
+import type { RouterReport } from "../proto/gen/routes.ts";
+import { withKeptRoutes } from "./kept-routes.ts";
+import type { NetworkTableCopy } from "./network/table/table.ts";
+import type { Router, RoutingTable, SendReport } from "./router/types.ts";
+
+type Table = Pick<NetworkTableCopy, "sequence" | "routing" | "endpoints" | "networks">;
+
+export class RouterLink {
+  readonly #open: (send: SendReport) => Router;
+  #router: Router | undefined;
+  #send: SendReport | undefined;
+  #last: RoutingTable | undefined;
+  /**
+   * The leader's sequence starts again with each stream. The router gets it with this added, so that an old table is
+   * never mistaken for a new one.
+   */
+  #offset = 0;
+
+  /** `open` is called once for each cluster that the node joins. */
+  constructor(open: (send: SendReport) => Router) {
+    this.#open = open;
+  }
+
+  /** Call this before each table stream starts, and with undefined after it ends. */
+  connect(send: SendReport | undefined): void {
+    this.#send = send;
+    this.#offset = this.#last?.sequence ?? 0;
+  }
+
+  /** `table` must come from the leader, because a saved one has no routes. */
+  take(table: Table): void {
+    const [router] = table.routing.router.values();
+    if (router === undefined && this.#last !== undefined && this.#last.router === undefined) return;
+    const endpoints =
+      router === undefined ? [] : table.endpoints.entries().filter(([, { http }]) => http !== undefined);
+    // The maps are copied, because the router reads them while later messages arrive.
+    const next = {
+      sequence: this.#offset + table.sequence,
+      router,
+      routes: new Map(table.routing.route),
+      certificates: new Map(table.routing.certificate),
+      endpoints: new Map(endpoints),
+      ingressNetworkId: table.networks.values().find(({ ingress }) => ingress)?.id ?? "",
+    };
+    this.#last = withKeptRoutes(next, this.#last);
+    this.#opened().update(this.#last);
+  }
+
+  /** Fails the health URL, then waits for the cluster's drain delay. */
+  async drain(signal: AbortSignal): Promise<void> {
+    await this.#router?.drain(signal);
+  }
+
+  /** Without `remove`, HAProxy keeps running. */
+  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    // An earlier daemon may have left HAProxy running.
+    const router = options.remove ? this.#opened() : this.#router;
+    this.#router = undefined;
+    this.#last = undefined;
+    await router?.stop(options, signal);
+  }
+
+  #opened(): Router {
+    return (this.#router ??= this.#open((report, signal) => this.#report(report, signal)));
+  }
+
+  async #report(report: RouterReport, signal: AbortSignal): Promise<void> {
+    if (this.#send === undefined) throw new SwarmError("Unavailable", "no manager is connected");
+    await this.#send({ ...report, appliedSequence: Math.max(0, report.appliedSequence - this.#offset) }, signal);
+  }
+}
