@@ -5,16 +5,18 @@ import type { ServiceSpec } from "../../proto/gen/specs.ts";
 import type { Feature } from "../../proto/model/feature-finder.ts";
 import { ISOLATION_SETTINGS, MOUNT_OPTIONS, features } from "../../proto/model/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
+import { ROUTE_FEATURES } from "../../proto/model/routes/features.ts";
+import { withKeptSettings } from "../../proto/model/service/kept-settings.ts";
 import type { Context } from "./context.ts";
 
-/** Throws FailedPrecondition if a spec has privileges, new mount options or the like, and the daemon is too old for them. */
+/** Throws FailedPrecondition if a spec has privileges, routes or the like, and the daemon is too old for them. */
 export async function checkIsolationKnown(
   context: Context,
   specs: readonly (ServiceSpec | undefined)[],
 ): Promise<void> {
   const used = specs
-    .flatMap((spec) => features.in("service", { spec }))
-    .find((each) => ISOLATION_SETTINGS.includes(each) || each === MOUNT_OPTIONS);
+    .flatMap((spec) => features.in("service", { spec: spec && withKeptSettings(spec, undefined) }))
+    .find((each) => ISOLATION_SETTINGS.includes(each) || ROUTE_FEATURES.includes(each) || each === MOUNT_OPTIONS);
   if (used !== undefined) await checkDaemonSupports(context, used);
 }
 

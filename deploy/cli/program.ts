@@ -28,6 +28,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./service/service.ts")).addService, ["inspect", "ls", "ps"]),
   },
   {
+    name: "route",
+    group: MANAGEMENT,
+    description: "Show HTTP routes and their certificates",
+    load: async () => (await import("./route/route.ts")).addRoute,
+  },
+  {
     name: "secret",
     group: MANAGEMENT,
     description: "Manage secrets",

@@ -58,7 +58,7 @@ const SERVICE_ROWS = {
     pretty: "custom",
   },
   endpoint: "nested",
-  routes: { flag: "custom", docker: null, compose: "custom", pretty: "custom" },
+  routes: { flag: "custom", docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
   autoscale: { flag: "custom", docker: null, compose: "custom", pretty: "custom" },
   // Docker's API derives it from the whole request.
   dockerForm: { flag: null, docker: null, compose: null, pretty: null },

@@ -44,9 +44,39 @@ function settingSchema(row: TypedRow): object {
   return { description, ...(isList === true ? oneOrList([...forms, VARIABLE]) : { anyOf: [...forms, VARIABLE] }) };
 }
 
+const words = (...choices: readonly string[]): object => ({ anyOf: [{ enum: choices }, VARIABLE] });
+
+const ROUTE_FORMS: readonly object[] = [
+  matching(String.raw`[^:=,]+:\d+(,.+)?|(.+,)?host=.+`),
+  VARIABLE,
+  {
+    type: "object",
+    required: ["hosts", "port"],
+    properties: {
+      hosts: oneOrList([{ type: "string" }]),
+      path: { anyOf: [matching("/.*"), VARIABLE] },
+      port: { anyOf: [{ type: "integer", minimum: 1, maximum: 65_535 }, matching(String.raw`\d+`), VARIABLE] },
+      protocol: words("http", "h2c"),
+      tls: words("auto", "none", "acme", "internal"),
+      cert: { type: "string" },
+      key: { type: "string" },
+      http: words("auto", "redirect", "allow"),
+      sticky: { anyOf: [{ type: "boolean" }, matching("true|false"), VARIABLE] },
+      allow: oneOrList([matching("[0-9a-fA-F.:/]+"), VARIABLE]),
+      drain_timeout: { anyOf: [matching(DURATION), VARIABLE] },
+    },
+    patternProperties: { "^x-": true },
+    additionalProperties: false,
+  },
+];
+
 export function xTsswarmSchema(): object {
   const properties = {
     ...Object.fromEntries(EXTENSION_SETTINGS.map(({ name, row }) => [name, settingSchema(row)])),
+    routes: {
+      description: "Host names whose HTTP and HTTPS requests go to the service. The same as --route.",
+      ...oneOrList(ROUTE_FORMS),
+    },
     [NETWORK_ADDRESSES]: {
       description: "Fixed addresses for the service's slots, in slot order, by network. The same as ip= in --network.",
       type: "object",

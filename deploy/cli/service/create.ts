@@ -10,6 +10,7 @@ import { type Context, print, warn } from "../context.ts";
 import { checkIsolationKnown } from "../daemon-feature.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
+import { untilServiceServed } from "../route/wait.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
 import { parseServiceMode } from "./flags/mode.ts";
@@ -62,4 +63,5 @@ export async function createService(
   print(context, service?.id ?? "");
   if (given["detach"] === true) return;
   await converge(context, { serviceId: service?.id ?? "", quiet: given["quiet"] === true });
+  await untilServiceServed(context, service, given["quiet"] === true);
 }

@@ -4,6 +4,7 @@ import type { Service } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
+import { untilServiceServed } from "../route/wait.ts";
 import { changeService } from "./change.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
 import { converge } from "./progress/progress.ts";
@@ -24,6 +25,7 @@ export async function rollbackService(context: Context, ref: string, options: Ro
   print(context, ref);
   if (options.detach) return;
   await converge(context, { ...convergeTarget(service), quiet: options.quiet, isRollback: true });
+  await untilServiceServed(context, service, options.quiet);
 }
 
 export async function earlierSpec(

@@ -16,6 +16,7 @@ import { parseIntegerFlag } from "../options.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
+import { untilServiceServed } from "../route/wait.ts";
 import { changeService } from "./change.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
@@ -70,6 +71,7 @@ export async function updateService(context: Context, ref: string, requested: Fl
   print(context, ref);
   if (given["detach"] === true) return;
   await converge(context, { ...convergeTarget(service), quiet: given["quiet"] === true });
+  await untilServiceServed(context, service, given["quiet"] === true);
 }
 
 /**

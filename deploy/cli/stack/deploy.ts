@@ -8,6 +8,7 @@ import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
 import { checkIsolationKnown } from "../daemon-feature.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
@@ -29,7 +30,8 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   const specs = stack.services.map(({ spec }) => normalizeServiceSpec(spec));
   const logins = flags.withRegistryAuth === true ? await credentialsToSend(context, specs) : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
-  await followDeployment(context, { stack: name, requestId }, { ...flags, unchecked });
+  const routed = specs.filter((spec) => routesOf(spec).length > 0).map((spec) => spec.name);
+  await followDeployment(context, { stack: name, requestId }, { ...flags, routed, unchecked });
 }
 
 async function showPlan(context: Context, name: string, flags: DeployFlags): Promise<void> {

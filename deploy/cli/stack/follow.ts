@@ -5,8 +5,9 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
+import { Action, DeploymentState, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { type Context, print, warn } from "../context.ts";
+import { untilServed } from "../route/wait.ts";
 import { withRetries } from "./retry.ts";
 import { actionLines, failureText, stepLines } from "./report.ts";
 
@@ -19,22 +20,29 @@ export interface FollowOptions {
   readonly detach?: boolean;
   /** Images whose lookup failed, so the stack may not be up to date. */
   readonly unchecked?: readonly string[];
+  /** The names of the services whose routes must be served. */
+  readonly routed?: readonly string[];
 }
 
 /** Waits until the deployment ends. On failure, prints the reason and sets the exit status. */
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
-  const { deployment, isChange } = await showSteps(context, request, options);
+  const { deployment, steps } = await showSteps(context, request, options);
   if (options.detach === true) return;
-  const { unchecked = [] } = options;
+  const { quiet = false, routed = [], unchecked = [] } = options;
+  const isChange = steps.some(({ action }) => action !== Action.KEEP);
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
     warn(context, failureText(deployment));
     context.exit(1);
-  } else if (unchecked.length > 0) {
+    return;
+  }
+  const services = steps.filter(({ kind, name }) => kind === StepKind.SERVICE && routed.includes(name));
+  await untilServed(context, { serviceIds: services.map(({ objectId }) => objectId), quiet });
+  if (unchecked.length > 0) {
     const outcome = `Stack ${deployment.stack} is ${isChange ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
     warn(context, `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`);
-  } else if (!deployment.isRemoval && options.quiet !== true)
+  } else if (!deployment.isRemoval && !quiet)
     print(context, `Stack ${deployment.stack} is ${isChange ? "deployed" : "up to date"}`);
 }
 
@@ -42,7 +50,7 @@ export async function showSteps(
   context: Context,
   { stack, requestId }: StackRequest,
   { quiet = false, detach = false }: FollowOptions,
-): Promise<{ readonly deployment: Deployment; readonly isChange: boolean }> {
+): Promise<{ readonly deployment: Deployment; readonly steps: readonly DeploymentStep[] }> {
   const control = await context.control();
   const known = new Map<string, DeploymentStep>();
   let last: Deployment | undefined;
@@ -65,7 +73,7 @@ export async function showSteps(
   };
   try {
     const deployment = await withRetries(context, watch);
-    return { deployment, isChange: known.values().some(({ action }) => action !== Action.KEEP) };
+    return { deployment, steps: [...known.values()] };
   } catch (error) {
     if (last !== undefined)
       warn(context, `The operation continues in the background. Run "tsswarm stack wait ${stack}" to see the result.`);

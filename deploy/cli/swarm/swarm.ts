@@ -21,6 +21,7 @@ import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
+import { checkRouterFlags, routerFlagsOf } from "./router.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
   active: NodeSpec_Availability.ACTIVE,
@@ -87,6 +88,7 @@ export function addSwarm(command: Command, context: Context): void {
       await checkVolumePolicyKnown(context, [spec]);
       if (spec.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
       await checkDefaultLogFlags(context, options);
+      await checkRouterFlags(context, options);
       const made = await local.swarmInit(
         {
           listenAddr,
@@ -115,6 +117,8 @@ export function addSwarm(command: Command, context: Context): void {
       if (forceNewCluster && defaultLogDriver !== undefined)
         await changeSettings(context, { defaultLogDriver, defaultLogOpt });
       if (forceNewCluster && hasPoolFlags(options)) await changeSettings(context, poolFlagsOf(options));
+      const routerFlags = routerFlagsOf(options);
+      if (forceNewCluster && routerFlags !== undefined) await changeSettings(context, routerFlags);
       await changeWebhooks(context, webhooks);
       if (forceNewCluster) await warnAfterForcedInit(context);
     });

@@ -16,6 +16,7 @@ import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from ".
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
+import { type RouterOptions, addRouterFlags, changedRouter, checkRouterFlags, warnWithoutRouters } from "./router.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
@@ -24,6 +25,7 @@ export function addSettings(command: Command): Command {
     help: "Make tasks reachable only through their networks and published ports (default true in new clusters)",
   });
   addDefaultLogFlags(command);
+  addRouterFlags(command);
   return addWebhookFlags(addUnsupportedFlags(command, UNSUPPORTED_SETTINGS))
     .option(
       "--cert-expiry <duration>",
@@ -46,7 +48,8 @@ export function addSettings(command: Command): Command {
     .option("--task-history-limit <int>", "Task history retention limit (default 5)", validatedBy(historyLimit));
 }
 
-export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
+export interface SwarmUpdateOptions
+  extends RouterOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -65,6 +68,7 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     ...spec,
     addressPools: changedPools(spec, poolRequestOf(options)),
     defaultLog: defaultLogOf(options) ?? spec.defaultLog,
+    router: changedRouter(spec.router, options),
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
     ...(dispatcherHeartbeat === undefined ? {} : { heartbeatPeriodMs: parseDuration(dispatcherHeartbeat) }),
     ...(taskHistoryLimit === undefined ? {} : { taskHistoryLimit: historyLimit(taskHistoryLimit) }),
@@ -78,9 +82,16 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
 
 export async function updateSwarm(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
-  await checkVolumePolicyKnown(context, [changedCluster(ClusterSpec.create(), options)]);
+  // Removals are checked later, against the stored settings.
+  const onDefaults = changedCluster(ClusterSpec.create(), {
+    ...options,
+    routerConstraintRm: [],
+    routerTrustedProxyRm: [],
+  });
+  await checkVolumePolicyKnown(context, [onDefaults]);
   if (options.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
   await checkDefaultLogFlags(context, options);
+  await checkRouterFlags(context, options);
   const webhooks = await readWebhooks(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
@@ -101,6 +112,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     throw error;
   }
   print(context, "Swarm updated.");
+  await warnWithoutRouters(context, options);
   if (options.networkIsolation !== undefined) await reportIsolation(context, options.networkIsolation);
 }
 

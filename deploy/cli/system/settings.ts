@@ -9,6 +9,7 @@ import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
+import { routerJson, routerSections } from "./router-settings.ts";
 
 /** Short, so that `info` still responds when there is no leader. */
 const WAIT_MS = 2_000;
@@ -68,6 +69,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
     ],
     ["Dispatcher", [["Heartbeat Period", printDuration(settings.heartbeatPeriodMs)]]],
     ["CA Configuration", [["Expiry Duration", printDuration(settings.nodeCertExpiryMs)]]],
+    ...routerSections(spec.router),
   ];
 }
 
@@ -86,5 +88,6 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
     },
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },
     CAConfig: { NodeCertExpiry: settings.nodeCertExpiryMs * NS_PER_MS },
+    ...routerJson(spec.router),
   };
 }

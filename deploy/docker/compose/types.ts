@@ -62,9 +62,15 @@ export type Service = Mapping<
 
 /** The values of x-tsswarm, as written. */
 export type Extension = Named<
-  ExtensionScalar | readonly ExtensionScalar[] | Named<readonly ExtensionScalar[]> | undefined
+  ExtensionScalar | readonly ExtensionScalar[] | readonly Route[] | Named<readonly ExtensionScalar[]> | undefined
 >;
 export type ExtensionScalar = string | number;
+export type Route =
+  | string
+  | Mapping<
+      Record<"path" | "protocol" | "tls" | "cert" | "key" | "http" | "drain_timeout", string> &
+        Record<"hosts" | "allow", Texts> & { port: number; sticky: boolean }
+    >;
 
 export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string; driver_opts: Named<string> }>;
 export type Dependency = Mapping<{

@@ -31,6 +31,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import { swapOf } from "../../../proto/model/task/swap.ts";
 import { setsVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { messageJson } from "./field-json.ts";
 import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
@@ -38,6 +39,7 @@ import { mountJson } from "./mount.ts";
 import { type Json, type JsonEntries, compact } from "./value.ts";
 import { modeJson } from "./mode.ts";
 import { seccompJson } from "./swarm/seccomp.ts";
+import { routeJson } from "./route.ts";
 
 export function portJson(port: PortConfig): Json {
   return compact({
@@ -72,6 +74,7 @@ export function serviceSpecJson(spec: NormalizedServiceSpec): Json {
         ? { Rebalance: compact({ Automatic: true, MovesPerMinute: rebalance.movesPerMinute }) }
         : {},
     endpoint: { EndpointSpec: endpointSpecJson(spec.endpoint) },
+    routes: compact({ Routes: routesOf(spec).map(routeJson) }),
   });
 }
 

@@ -19,6 +19,8 @@ import {
 } from "../../gen/specs.ts";
 import { describeFileReferences } from "../secrets/files.ts";
 import { imageWithDigest, shortImageName } from "../image/service-image.ts";
+import { routesOf } from "../routes/routes.ts";
+import { printRoute } from "../routes/text.ts";
 import { describeSeccomp } from "../task/seccomp.ts";
 import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
@@ -91,7 +93,8 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
   };
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
-  return { ...normalized, task, mode: modeOf(normalized), [normalized.mode.$case]: normalized.mode.value };
+  const routes = routesOf(spec).map(printRoute);
+  return { ...normalized, task, routes, mode: modeOf(normalized), [normalized.mode.$case]: normalized.mode.value };
 }
 
 /** Drops fields that are empty, false or zero. */

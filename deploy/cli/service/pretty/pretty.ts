@@ -20,6 +20,8 @@ import {
   updateStateName,
 } from "../../../../proto/model/service/update-plan.ts";
 import { setsVolumePolicy } from "../../../../proto/model/volume/policy.ts";
+import { routesOf } from "../../../../proto/model/routes/routes.ts";
+import { printRoute } from "../../../../proto/model/routes/text.ts";
 import { labelTexts } from "../../format/labels.ts";
 import { type Section, pretty } from "../../format/pretty.ts";
 import { fieldLines, ordered } from "./fields.ts";
@@ -50,6 +52,7 @@ export function serviceSections(service: NormalizedService, nowMs: number, clust
     ],
     rebalance: rebalance?.automatic === true ? [["Rebalance", printRebalance(rebalance)]] : [],
     endpoint: endpointSections(service),
+    routes: [["Routes", routesOf(spec).map(printRoute)]],
   });
   const order =
     "name labels mode placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";

@@ -3,7 +3,8 @@
 
 import { type Named, ORIGIN, isMapping, own, sortedBy } from "../location.ts";
 import type { Dialect } from "../read-context.ts";
-import type { Model, Port, Service, ServiceMount } from "../types.ts";
+import { routeKey } from "../schema/routes.ts";
+import type { Model, Port, Route, Service, ServiceMount } from "../types.ts";
 
 interface Pair<T = unknown> {
   readonly base: T;
@@ -44,6 +45,10 @@ const BOTH: Readonly<Record<string, Rule>> = {
   "services.*.entrypoint": replaced,
   "services.*.healthcheck.test": replaced,
   "services.*.tmpfs": inPlace((mount: string) => mount.split(":", 1)[0]),
+  "services.*.x-tsswarm.routes": ({ base, over = [] }: Pair<readonly Route[]>) => {
+    const taken = new Set(over.map(routeKey));
+    return [...base.filter((route) => !taken.has(routeKey(route))), ...over];
+  },
   "services.*.logging": ({ base, over }: Pair<NonNullable<Service["logging"]>>, where) => {
     const drivers = new Set([base.driver ?? "", over?.driver ?? "", ""]);
     return drivers.size > 2 ? over : mergePlainly({ base, over }, where);

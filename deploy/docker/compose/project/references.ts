@@ -3,6 +3,7 @@
 
 import { type Named, type SourceLocation, mapNamed, own, locationOf, errorAt } from "../location.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
+import { routeSecrets } from "../schema/routes.ts";
 import type { Model, Resource, Service } from "../types.ts";
 
 type Kind = "network" | "volume" | "secret" | "config";
@@ -27,6 +28,7 @@ function referencesOf(service: Service): readonly Reference[] {
       at: locationOf(service.networks ?? service, key),
     })),
     ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: locationOf(use) }))),
+    ...routeSecrets(service).map((key): Reference => ({ kind: "secret", key, at: locationOf(service, "x-tsswarm") })),
   ];
 }
 

@@ -8,11 +8,12 @@ import { typeOf } from "../../../../proto/fields/values.ts";
 import { withErrorContext } from "../location.ts";
 import type { Extension, ExtensionScalar } from "../types.ts";
 import { type Field, type Reader, fields, named, requireCompose, oneOrList, pathOf, fieldError } from "./field.ts";
+import { routes } from "./routes.ts";
 import { text } from "./values.ts";
 
 export const EXTENSION = "x-tsswarm";
 
-/** The only key that has no row. It belongs to the items of `networks`, and is the `ip=` option of --network. */
+/** This key has no row. It belongs to the items of `networks`, and is the `ip=` option of --network. */
 export const NETWORK_ADDRESSES = "network_addresses";
 
 /** Each `name` is the key within x-tsswarm. */
@@ -54,6 +55,7 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
     }),
   ),
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
+  routes,
 };
 
 function unknownKey(field: Field): void {

@@ -6,6 +6,7 @@ import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { ReadContext } from "../read-context.ts";
+import { routeSecrets } from "../schema/routes.ts";
 import type { FileObject, Service } from "../types.ts";
 import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
 
@@ -42,7 +43,10 @@ function isBuildOnly(key: string, { model }: StackScope): boolean {
   const services = Object.values(model.services ?? {});
   const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean =>
     secrets.some(({ source }) => source === key);
-  return services.some(({ build }) => usesIt(build)) && !services.some(usesIt);
+  return (
+    services.some(({ build }) => usesIt(build)) &&
+    !services.some((service) => usesIt(service) || routeSecrets(service).includes(key))
+  );
 }
 
 export function contentOf(declared: FileObject, reading: ReadContext): Uint8Array {

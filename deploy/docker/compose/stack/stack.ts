@@ -21,6 +21,7 @@ import { networkSpecs, attachmentsOf } from "./networks.ts";
 import { awaitedServices, dependencies } from "./order.ts";
 import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
 import { withheldPrivileges } from "./privileges.ts";
+import { routeListOf } from "./routes.ts";
 import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
 import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
@@ -96,6 +97,7 @@ function serviceSpec(
     // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
     endpoint: endpointOf(service, scope),
+    routes: routeListOf(service, scope),
     ...updatesOf(isJob ? {} : service),
   });
   return withExtension(normalizeServiceSpec(spec), service, scope);

@@ -42,6 +42,8 @@ test("the schema and tsswarm agree about these files", () => {
     "{schedule: '@daily', restart_max_delay: 1m30s, on_disconnect: keep}",
     String.raw`{schedule: "0 3 * * *\n", rebalance: auto=1000}`,
     "{network_addresses: {default: 10.0.0.9, back: [10.0.1.9, 'fd00::9']}}",
+    "{routes: 'a.example:80'}",
+    "{routes: ['a.example/api:$N,sticky', 'port=80,host=b', {hosts: [c, d], port: $N, tls: internal, x-note: a}]}",
   ];
   for (const file of good.map((value) => web(`x-tsswarm: ${value}`))) {
     assert.ok(validate(parse(file)), file);
@@ -62,6 +64,10 @@ test("the schema and tsswarm agree about these files", () => {
     "{rebalance: auto=1001}",
     "{affinity: [service=db]}",
     "{platform: linux/arm64/v8}",
+    "{routes: [a.example]}",
+    "{routes: [{hosts: a}]}",
+    "{routes: [{host: a, port: 80}]}",
+    "{routes: [{hosts: a, port: 80, tls: always}]}",
     "{network_addresses: [10.0.0.9]}",
     "{network_addresses: {default: here}}",
   ];

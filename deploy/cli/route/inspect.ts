@@ -1,0 +1,89 @@
+// `tsswarm route inspect`.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { RouterStatus } from "../../../proto/gen/routes.ts";
+import { parseRouteName, printRoute } from "../../../proto/model/routes/text.ts";
+import { routeJson } from "../../docker/json/route.ts";
+import { type Json, isoTime } from "../../docker/json/value.ts";
+import type { Context } from "../context.ts";
+import { pretty } from "../format/pretty.ts";
+import { inspectObjects } from "../inspect.ts";
+import { type Routing, type Site, fetchRouting, isReady, ownerName, sourceName, stateName } from "./status.ts";
+
+type Found = Pick<Routing, "routers"> & { readonly site: Site };
+
+export async function inspectRoutes(
+  context: Context,
+  refs: readonly string[],
+  options: { readonly format?: string; readonly pretty?: boolean },
+): Promise<void> {
+  let routing: Routing | undefined;
+  await inspectObjects<Found>(context, {
+    refs,
+    format: options.format,
+    pretty: options.pretty === true ? prettyRoute : undefined,
+    get: async (ref) => {
+      const { host, path } = parseRouteName(ref);
+      routing ??= await fetchRouting(context, []);
+      const site = routing.sites.find(({ name }) => name === `${host}${path}`);
+      if (site === undefined) throw new SwarmError("NotFound", `no such route: ${ref}`);
+      return { site, routers: routing.routers };
+    },
+    json,
+  });
+}
+
+function json({ routers, site }: Found): Json {
+  const { certificate, name, route, url } = site;
+  return {
+    Name: name,
+    URL: url,
+    ServiceID: route.serviceId,
+    ServiceName: route.serviceName,
+    Spec: routeJson(route.config),
+    ServingTasks: route.servingTasks,
+    Certificate: {
+      State: stateName(certificate),
+      Source: sourceName(certificate),
+      ExpiresAt: isoTime(certificate.expiresAtMs),
+      Message: certificate.message,
+    },
+    Routers: routers.map((router) => ({
+      NodeID: router.nodeId,
+      Hostname: router.hostname,
+      State: routerState(router, site),
+      Error: router.error,
+    })),
+  };
+}
+
+function prettyRoute({ routers, site }: Found): string {
+  const { certificate, name, route, url } = site;
+  const isService = route.serviceId !== "";
+  const routerLine = (router: RouterStatus): string =>
+    [router.hostname, routerState(router, site), router.down ? "" : router.error].filter(Boolean).join(": ");
+  return pretty([
+    ["Route", name],
+    ["URL", url],
+    ["Service", ownerName(site)],
+    ["Settings", isService ? printRoute(route.config) : ""],
+    ["Serving tasks", isService ? String(route.servingTasks) : ""],
+    [
+      "Certificate",
+      [
+        ["State", stateName(certificate)],
+        ["Source", sourceName(certificate)],
+        ["Expires", isoTime(certificate.expiresAtMs)],
+        ["Message", certificate.message],
+      ],
+    ],
+    ["Routers", routers.length === 0 ? "none" : routers.map(routerLine)],
+  ]);
+}
+
+function routerState(router: RouterStatus, site: Site): string {
+  if (router.down) return "down";
+  if (router.error !== "") return "failed";
+  if (!isReady(router, site)) return "pending";
+  return router.draining ? "draining" : "ready";
+}

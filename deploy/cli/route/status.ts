@@ -1,0 +1,74 @@
+// Fetches the state of the routes, and describes it for the `route` commands and for those that wait for a route.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { RouteConfig, RouteConfig_Tls, type RouterConfig } from "../../../proto/gen/route-specs.ts";
+import {
+  type CertificateStatus,
+  CertificateStatus_State,
+  type RouteStatus,
+  type RouterStatus,
+} from "../../../proto/gen/routes.ts";
+import { routerPorts } from "../../../proto/model/routes/defaults.ts";
+import { ROUTES } from "../../../proto/model/routes/features.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import type { Context } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+
+/** One host of a route. */
+export interface Site {
+  readonly name: string;
+  readonly url: string;
+  readonly route: RouteStatus & { readonly config: RouteConfig };
+  readonly certificate: CertificateStatus;
+}
+
+export interface Routing {
+  /** Sorted by name. */
+  readonly sites: readonly Site[];
+  readonly routers: readonly RouterStatus[];
+}
+
+/** No IDs mean all routes. */
+export async function fetchRouting(context: Context, serviceIds: readonly string[]): Promise<Routing> {
+  const control = await context.control();
+  const pages = collectPages(control.listRoutes({ serviceIds }, { signal: context.signal }));
+  const { config, routers, routes } = await pages.catch(async (error: unknown) => {
+    if (isSwarmError(error, "FailedPrecondition")) await checkDaemonSupports(context, ROUTES);
+    throw error;
+  });
+  const sites = routes.flatMap((route) => sitesOf({ ...route, config: route.config ?? RouteConfig.create() }, config));
+  return { sites: sites.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)), routers };
+}
+
+export function isReady({ down, error, nodeId }: RouterStatus, { route }: Site): boolean {
+  return !down && error === "" && !route.pendingNodeIds.includes(nodeId);
+}
+
+export function ownerName({ route }: Site): string {
+  return route.serviceId === "" ? "(dashboard)" : route.serviceName;
+}
+
+export const CERTIFICATE_STATES: readonly string[] = Object.keys(CertificateStatus_State).map((name) =>
+  name.toLowerCase(),
+);
+
+export function stateName({ state }: CertificateStatus): string {
+  return CERTIFICATE_STATES[state] ?? "unknown";
+}
+
+export function sourceName({ source }: CertificateStatus): string {
+  return (Object.entries(RouteConfig_Tls).find(([, value]) => value === source)?.[0] ?? "unknown").toLowerCase();
+}
+
+function sitesOf(route: Site["route"], config: RouterConfig | undefined): readonly Site[] {
+  const { httpPort, httpsPort } = routerPorts(config);
+  const { path } = route.config;
+  return route.certificates.map((certificate) => {
+    const { host, state } = certificate;
+    const origin =
+      state === CertificateStatus_State.VALID
+        ? `https://${host}${httpsPort === 443 ? "" : `:${httpsPort}`}`
+        : `http://${host}${httpPort === 80 ? "" : `:${httpPort}`}`;
+    return { name: `${host}${path}`, url: `${origin}${path}`, route, certificate };
+  });
+}

@@ -1,0 +1,112 @@
+// Waits until every router that is up serves some services' routes and their certificates, then prints the URLs.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
+import type { Service } from "../../../proto/gen/objects.ts";
+import { CertificateStatus_State as State } from "../../../proto/gen/routes.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { type Context, print, warn } from "../context.ts";
+import { type Routing, type Site, fetchRouting, isReady } from "./status.ts";
+
+const POLL_MS = 250;
+/** How long each kind of obstacle may last. A reported failure can be from before the change, so it gets a little time. */
+const LIMITS_MS = { failure: 5_000, router: 45_000, certificate: 120_000 };
+const SHOWN_MAX = 10;
+
+interface Obstacle {
+  readonly kind: keyof typeof LIMITS_MS;
+  readonly text: string;
+}
+
+/** Does nothing for a service without routes. Throws FailedPrecondition with the reason if one is not served. */
+export async function untilServiceServed(
+  context: Context,
+  service: Service | undefined,
+  quiet: boolean,
+): Promise<void> {
+  if (service?.spec === undefined || routesOf(service.spec).length === 0) return;
+  await untilServed(context, { serviceIds: [service.id], quiet });
+}
+
+/** Throws FailedPrecondition with the reason if a route is not served. */
+export async function untilServed(
+  context: Context,
+  { quiet, serviceIds }: { readonly serviceIds: readonly string[]; readonly quiet: boolean },
+): Promise<void> {
+  if (serviceIds.length === 0 || context.signal.aborted) return;
+  try {
+    const { routers, sites } = await poll(context, serviceIds, quiet);
+    const down = routers.filter((router) => router.down).map(({ hostname }) => hostname);
+    if (down.length > 0) warn(context, `WARNING: these routers are down: ${shortList(down, SHOWN_MAX)}`);
+    if (quiet) return;
+    for (const { route, url } of sites)
+      print(context, sanitizeText(`Service ${route.serviceName} is served at ${url}`));
+  } catch (error) {
+    if (!isSwarmError(error, "Cancelled") && !(error instanceof Error && error.name === "AbortError")) throw error;
+    print(context, "Operation continuing in background.\nUse `tsswarm route ls` to check progress.");
+  }
+}
+
+async function poll(context: Context, serviceIds: readonly string[], quiet: boolean): Promise<Routing> {
+  const startedMs = context.now();
+  let isAnnounced = quiet;
+  let failedMs: number | undefined;
+  for (;;) {
+    const routing = await fetchRouting(context, serviceIds).catch((error: unknown) => {
+      if (isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded")) return error;
+      throw error;
+    });
+    const obstacles: readonly Obstacle[] =
+      "sites" in routing ? obstaclesOf(routing) : [{ kind: "router", text: routing.message }];
+    if ("sites" in routing && obstacles.length === 0) return routing;
+    const nowMs = context.now();
+    failedMs = obstacles.some(({ kind }) => kind === "failure") ? (failedMs ?? nowMs) : undefined;
+    const sinceMs = { failure: failedMs ?? nowMs, router: startedMs, certificate: startedMs };
+    const isOverall = nowMs - startedMs >= LIMITS_MS.certificate;
+    const overdue = obstacles.filter(({ kind }) => isOverall || nowMs - sinceMs[kind] >= LIMITS_MS[kind]);
+    if (overdue.length > 0) throw notServed(overdue);
+    if (!isAnnounced && obstacles.some(({ kind }) => kind === "certificate")) {
+      print(context, "Waiting for certificates...");
+      isAnnounced = true;
+    }
+    await sleep(POLL_MS, undefined, { signal: context.signal });
+  }
+}
+
+function obstaclesOf({ routers, sites }: Routing): readonly Obstacle[] {
+  if (sites.length === 0) return [];
+  const up = routers.filter(({ down }) => !down);
+  if (up.length === 0) {
+    const why =
+      routers.length === 0 ? "no node is a router: see the constraints in `tsswarm info`" : "every router is down";
+    return [{ kind: "failure", text: why }];
+  }
+  const late = up.filter((router) => !sites.every((site) => isReady(router, site)));
+  return [
+    ...late.map(({ error, hostname }): Obstacle =>
+      error === ""
+        ? { kind: "router", text: `router ${hostname} has not confirmed the change` }
+        : { kind: "failure", text: `router ${hostname}: ${error}` },
+    ),
+    ...sites.flatMap(certificateObstacle),
+  ];
+}
+
+function certificateObstacle({ certificate: { host, message, state } }: Site): readonly Obstacle[] {
+  if (state === State.NONE || state === State.VALID) return [];
+  if (state === State.PENDING) return [{ kind: "certificate", text: `the certificate for ${host} is still pending` }];
+  const what = state === State.EXPIRED ? `the certificate for ${host} has expired` : `${host} has no certificate`;
+  return [{ kind: "failure", text: message === "" ? what : `${what}: ${message}` }];
+}
+
+function notServed(obstacles: readonly Obstacle[]): SwarmError {
+  const texts = [...new Set(obstacles.map(({ text }) => text))];
+  const more = texts.length > SHOWN_MAX ? [`and ${texts.length - SHOWN_MAX} more`] : [];
+  const lines = [...texts.slice(0, SHOWN_MAX), ...more].map((text) => `\n  ${text}`).join("");
+  return new SwarmError(
+    "FailedPrecondition",
+    `the change is saved, but its routes are not served yet; \`tsswarm route ls\` shows their state:${lines}`,
+  );
+}

@@ -1,0 +1,122 @@
+// The --router-* flags of `swarm init` and `swarm update`.
+
+import type { Command } from "commander";
+import { parseDuration } from "../../../proto/base/units.ts";
+import { RouterConfig } from "../../../proto/gen/route-specs.ts";
+import { routerPorts } from "../../../proto/model/routes/defaults.ts";
+import { ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
+import { parseRange } from "../../../proto/model/routes/validate.ts";
+import { parseConstraint } from "../../../proto/model/service/constraint.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
+import { invalid } from "../../../proto/base/errors.ts";
+import { type Context, warn } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
+import { fetchRouting } from "../route/status.ts";
+
+export interface RouterOptions {
+  readonly routerConstraintAdd?: readonly string[];
+  readonly routerConstraintRm?: readonly string[];
+  readonly routerHttpPort?: string;
+  readonly routerHttpsPort?: string;
+  readonly routerTrustedProxyAdd?: readonly string[];
+  readonly routerTrustedProxyRm?: readonly string[];
+  readonly routerProxyProtocol?: boolean;
+  readonly routerAccessLog?: boolean;
+  readonly routerDrainDelay?: string;
+}
+
+export function addRouterFlags(command: Command): Command {
+  addSwitch(command, { flag: "--router-access-log", help: "Log every routed request" });
+  addSwitch(command, {
+    flag: "--router-proxy-protocol",
+    help: "Expect the PROXY protocol on connections from trusted proxies",
+  });
+  return command
+    .option("--router-constraint-add <list>", "Answer for routes only on nodes that match", each(parseConstraint))
+    .option("--router-constraint-rm <list>", "Remove a router constraint", each(parseConstraint))
+    .option(
+      "--router-drain-delay <duration>",
+      "Time that a router's health URL fails before a drain or shutdown (default 0s)",
+      validatedBy(parseDuration),
+    )
+    .option("--router-http-port <port>", "Port on which routers serve HTTP (default 80)", validatedBy(port))
+    .option("--router-https-port <port>", "Port on which routers serve HTTPS (default 443)", validatedBy(port))
+    .option(
+      "--router-trusted-proxy-add <list>",
+      "Trust the forwarded headers from an address or subnet",
+      each(parseRange),
+    )
+    .option("--router-trusted-proxy-rm <list>", "Remove a trusted proxy", each(parseRange));
+}
+
+/** Only the --router-* flags. Undefined if there are none. */
+export function routerFlagsOf(options: RouterOptions): RouterOptions | undefined {
+  const given = Object.entries(options).filter(([key]) => key.startsWith("router"));
+  return given.length === 0 ? undefined : Object.fromEntries(given);
+}
+
+/** Default ports are stored as 0, so that undoing every flag removes the settings. Throws InvalidArgument. */
+export function changedRouter(stored: RouterConfig | undefined, options: RouterOptions): RouterConfig | undefined {
+  if (routerFlagsOf(options) === undefined) return stored;
+  const before = stored ?? RouterConfig.create();
+  const { routerDrainDelay, routerHttpPort, routerHttpsPort } = options;
+  const defaults = routerPorts(undefined);
+  const portOf = (text: string | undefined, key: keyof typeof defaults): number =>
+    text === undefined ? before[key] : port(text) === defaults[key] ? 0 : port(text);
+  const after = {
+    ...before,
+    constraints: changedList(before.constraints, {
+      noun: "router constraint",
+      add: options.routerConstraintAdd,
+      remove: options.routerConstraintRm,
+      keyOf: (text) => text.trim().replace(/\s*([=!]=)\s*/, "$1"),
+    }),
+    trustedProxies: changedList(before.trustedProxies, {
+      noun: "trusted proxy",
+      add: options.routerTrustedProxyAdd?.map(parseRange),
+      remove: options.routerTrustedProxyRm,
+      keyOf: parseRange,
+    }),
+    httpPort: portOf(routerHttpPort, "httpPort"),
+    httpsPort: portOf(routerHttpsPort, "httpsPort"),
+    proxyProtocol: options.routerProxyProtocol ?? before.proxyProtocol,
+    accessLog: options.routerAccessLog ?? before.accessLog,
+    drainDelayMs: routerDrainDelay === undefined ? before.drainDelayMs : parseDuration(routerDrainDelay),
+  };
+  return equalValues(after, before) ? stored : after;
+}
+
+/** Throws if the daemon would ignore the flags. */
+export async function checkRouterFlags(context: Context, options: RouterOptions): Promise<void> {
+  if (routerFlagsOf(options) !== undefined) await checkDaemonSupports(context, ROUTER_SETTINGS);
+}
+
+export async function warnWithoutRouters(context: Context, { routerConstraintAdd }: RouterOptions): Promise<void> {
+  if (routerConstraintAdd === undefined || (await fetchRouting(context, [])).routers.length > 0) return;
+  warn(context, "WARNING: no node matches the router constraints, so no route is served");
+}
+
+interface ListChange {
+  readonly noun: string;
+  readonly add: readonly string[] | undefined;
+  readonly remove: readonly string[] | undefined;
+  readonly keyOf: (text: string) => string;
+}
+
+function changedList(before: readonly string[], { add = [], keyOf, noun, remove = [] }: ListChange): readonly string[] {
+  const items = new Map(before.map((text) => [keyOf(text), text]));
+  for (const text of remove)
+    if (!items.delete(keyOf(text)))
+      throw invalid(`there is no ${noun} ${text}: \`tsswarm info\` lists the current ones`);
+  for (const text of add) items.set(keyOf(text), text);
+  return [...items.values()];
+}
+
+function each(check: (text: string) => unknown): typeof collect {
+  return (value, previous) => collect(validatedBy(check)(value), previous);
+}
+
+function port(text: string): number {
+  return parseIntegerFlag(text, { flag: "the port", min: 1, max: 65_535 });
+}
