@@ -2,8 +2,10 @@
 
 import { UpdateStatus_State as State } from "../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
+import { canarySummary } from "../../proto/model/routes/canary-text.ts";
+import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { updateStateName } from "../../proto/model/service/update-plan.ts";
+import { isRollback, updateStateName } from "../../proto/model/service/update-plan.ts";
 import type { Attributes } from "./attributes.ts";
 
 /** Returns undefined if no update started or changed state. */
@@ -15,18 +17,19 @@ export function updateTransition(change: {
   const before = change.old?.updateStatus;
   if (after === undefined || after.state === State.UNKNOWN) return undefined;
   const isSameUpdate = before?.startedAtMs === after.startedAtMs;
-  if (isSameUpdate && before.state === after.state) return undefined;
+  const isPromotion = isSameUpdate && pendingCanary(before) !== undefined && after.canary === 0 && !isRollback(after);
+  if (isSameUpdate && before.state === after.state && !isPromotion) return undefined;
   const begins = isSameUpdate && before.state === State.PAUSED ? "resumed" : "started";
   const isPaused = after.state === State.PAUSED || after.state === State.ROLLBACK_PAUSED;
   return {
-    action: after.state === State.UPDATING ? begins : updateStateName(after.state),
+    action: isPromotion ? "promoted" : after.state === State.UPDATING ? begins : updateStateName(after.state),
     attributes: {
       name: spec.name,
       service: spec.name,
       "service.id": id,
       stack: spec.labels[STACK_LABEL],
       image: spec.task.container.image,
-      reason: after.reason || (isPaused ? after.message : ""),
+      reason: isPromotion ? canarySummary(after) : after.reason || (isPaused ? after.message : ""),
     },
   };
 }

@@ -7,6 +7,7 @@ import type { Random } from "../../proto/base/random.ts";
 import { UpdateConfig_FailureAction, type UpdateConfig } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
@@ -141,10 +142,10 @@ class Simulation {
     return this.#desiredTasks();
   }
 
-  /** Whether an update or a task is waiting for a timer. */
+  /** Whether an update or a task is waiting for a timer. The outcome of a traffic canary cannot be simulated. */
   #isInProgress(): boolean {
-    if (this.#serviceIds.values().some((id) => isUpdateInProgress(this.#tables.rows.service.get(id)?.updateStatus)))
-      return true;
+    const statuses = [...this.#serviceIds].map((id) => this.#tables.rows.service.get(id)?.updateStatus);
+    if (statuses.some((status) => isUpdateInProgress(status) && pendingCanary(status) === undefined)) return true;
     return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);
   }
 

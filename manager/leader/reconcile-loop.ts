@@ -16,6 +16,7 @@ import { whyNoRollback } from "../control/services/rollback-checks.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { FileRollPass } from "../secrets/roll.ts";
 import { FileSweepPass } from "../secrets/sweep.ts";
+import { CanaryObserver } from "../orchestrator/canary/observer.ts";
 import { DrainPass } from "../orchestrator/drain.ts";
 import { EnforcePass } from "../orchestrator/enforce.ts";
 import { GlobalPass } from "../orchestrator/global.ts";
@@ -33,16 +34,22 @@ import { SucceedPass } from "../orchestrator/succeed.ts";
 import { UpdatePass } from "../orchestrator/update/update.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { NewId, Pass } from "../pass.ts";
+import type { RouterReports } from "../routing/reports.ts";
 import { SchedulePass } from "../scheduler/schedule.ts";
 import { DeployPass } from "../stacks/deploy-pass.ts";
 import { CredentialsPass } from "../stacks/credentials-pass.ts";
 import type { Store } from "../store/store.ts";
 import { HomePass } from "../volumes/home-pass.ts";
 
+export interface PassDeps extends RollbackDeps {
+  /** Without it, traffic canaries see no requests. */
+  readonly canaries?: CanaryObserver;
+}
+
 /**
  * Returns all passes in the order in which they run. `draw` supplies jitter in [0, 1), and the default is no jitter.
  */
-export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: RollbackDeps = {}): readonly Pass[] {
+export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: PassDeps = {}): readonly Pass[] {
   const passes = [
     // First, because one of its steps may need an entire transaction.
     new DeployPass(newTaskId),
@@ -54,7 +61,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
     new HomePass(),
-    new UpdatePass(newTaskId, (tx, rollback) => whyNoRollback(deps, tx, rollback)),
+    new UpdatePass(newTaskId, (tx, rollback) => whyNoRollback(deps, tx, rollback), deps.canaries ?? new CanaryObserver()),
     new RestartPass(newTaskId, draw),
     new SucceedPass(),
     new EnforcePass(newTaskId),
@@ -78,6 +85,7 @@ export interface ReconcileLoopOptions extends RollbackDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly routerReports?: Pick<RouterReports, "subscribe">;
   /** For tests and the simulator: an exception in a pass stops the leader instead of discarding that pass's changes. */
   readonly strict: boolean;
 }
@@ -118,11 +126,12 @@ export class ReconcileLoop {
     const { store, clock, logger, random, strict } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     while (!signal.aborted) {
+      const canaries = new CanaryObserver();
       // Create new passes, because the old ones may have observed changes that were never committed.
       const passes = leaderPasses(
         () => newId(random),
         () => random.float(),
-        this.#options,
+        { ...this.#options, canaries },
       );
       const runner = new PassRunner({ passes, logger, strict });
       runner.showAll(store.view());
@@ -130,6 +139,7 @@ export class ReconcileLoop {
         runner.observe(commit.events);
         this.#wake.raise();
       });
+      const stopRecording = this.#options.routerReports?.subscribe((_, report) => canaries.record(report.traffic));
       try {
         await this.#lead(runner, { signal, onCommit: () => backoff.reset() });
       } catch (error) {
@@ -137,6 +147,7 @@ export class ReconcileLoop {
         logger.warn("failed to commit a run of the passes; retrying", { error: errorText(error) });
       } finally {
         unsubscribe();
+        stopRecording?.();
       }
       await this.#wait(clock.now() + backoff.nextMs(), signal);
     }

@@ -85,6 +85,7 @@ export class LeaderServices {
       clock,
       random,
       whyImageIsLost,
+      routerReports: { subscribe: (listener) => this.dispatcher.routerReports.subscribe(listener) },
       strict: options.strict,
       logger: logger.child("leader"),
     });

@@ -2,13 +2,17 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { isCanaryInPlace } from "../../proto/model/routes/canary-tasks.ts";
+import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
+import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
+import { isAbandoned, slotGroups } from "./canary/slots.ts";
 import { versionForNewSlot } from "./update/held-back.ts";
 import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
 import { type Slot, isFilled, slotsOf } from "./slots.ts";
@@ -40,22 +44,31 @@ export class ReplicatedPass implements Pass {
   #service(tx: WriteTx, id: string, run: Run): StepResult {
     const service = tx.services.get(id);
     if (service === undefined || service.pendingDelete) return removeAll(tx, tx.tasks.byService(id), run.limit);
-    const replicas = replicasOf(service.spec);
-    if (replicas === undefined) return 0;
+    if (replicasOf(service.spec) === undefined) return 0;
     const slots = slotsOf(tx, id);
     const held = slots.filter((slot) => isFilled(slot, service));
-    const missing = replicas - held.length;
-    if (missing < 0) return removeAll(tx, surplus(tx, { service, held }, -missing), run.limit);
-    return missing === 0 ? slots.length : this.#fill(tx, { service, held, missing }, run);
+    const taken = new Set(held.map(({ slot }) => slot));
+    for (const group of slotGroups(service, held)) {
+      const missing = group.wanted - group.held.length;
+      if (missing === 0) continue;
+      const result =
+        missing < 0
+          ? removeAll(tx, surplus(tx, { service, held: group.held }, -missing), run.limit)
+          : this.#fill(tx, { service, taken, missing, isCanary: group.isCanary }, run);
+      if (result === "full") return result;
+    }
+    return slots.length;
   }
 
+  /** Adds the new slots' numbers to `taken`. */
   #fill(
     tx: WriteTx,
-    gap: { readonly service: NormalizedService; readonly held: readonly Slot[]; readonly missing: number },
+    gap: { readonly service: NormalizedService; readonly taken: Set<number>; readonly missing: number; readonly isCanary: boolean },
     { now, limit }: Run,
   ): StepResult {
-    const taken = new Set(gap.held.map(({ slot }) => slot));
-    const options = { now, delayMs: 0, restarts: NO_RESTARTS, like: versionForNewSlot(tx, gap.service) };
+    const { taken } = gap;
+    const version = gap.isCanary ? { cause: UPDATE_CAUSE } : { like: versionForNewSlot(tx, gap.service) };
+    const options = { now, delayMs: 0, restarts: NO_RESTARTS, ...version };
     let slot = 0;
     for (let made = 0; made < gap.missing; made += 1) {
       do slot += 1;
@@ -63,8 +76,9 @@ export class ReplicatedPass implements Pass {
       const task = newTask(tx, gap.service, { ...options, id: this.#newId(), slot });
       if (!tx.fits(limit, [task])) return "full";
       tx.tasks.create(task);
+      taken.add(slot);
     }
-    return gap.held.length + gap.missing;
+    return taken.size;
   }
 }
 
@@ -81,7 +95,7 @@ function removeAll(tx: WriteTx, tasks: readonly NormalizedTask[], limit: number)
  * Returns all tasks of the slots to remove: first slots without a running task, then those on the nodes with the most
  * replicas, then the highest numbers (SwarmKit's order). Data takes precedence. Slots with per-slot volumes are removed
  * from the highest down, so a replica count always has the same volumes, and the last replica is the one on its
- * volumes' home.
+ * volumes' home. A traffic canary that was given up goes before any other slot without data of its own.
  */
 function surplus(
   tx: ReadTx,
@@ -98,10 +112,14 @@ function surplus(
     crowds.set(nodeId, each.crowd + 1);
   }
   ranked.sort((a, b) => Number(b.running) - Number(a.running) || a.crowd - b.crowd || a.slot.slot - b.slot.slot);
-  if (exclusiveMounts(service.spec).some(isPerSlot)) ranked.sort((a, b) => a.slot.slot - b.slot.slot);
+  const hasSlotData = exclusiveMounts(service.spec).some(isPerSlot);
+  if (hasSlotData || (pendingCanary(service.updateStatus) !== undefined && isCanaryInPlace(service)))
+    ranked.sort((a, b) => a.slot.slot - b.slot.slot);
   else if (hasExclusiveData(service.spec)) {
     const isAtHome = ({ current, outgoing }: Slot): number => Number(isHomeNodeOf(tx, service, outgoing ?? current));
     ranked.sort((a, b) => isAtHome(b.slot) - isAtHome(a.slot));
   }
+  const abandoned = new Set(hasSlotData ? [] : held.filter((slot) => isAbandoned(service, slot)));
+  ranked.sort((a, b) => Number(abandoned.has(a.slot)) - Number(abandoned.has(b.slot)));
   return ranked.slice(ranked.length - count).flatMap(({ slot: { current } }) => tx.tasks.bySlot(current));
 }

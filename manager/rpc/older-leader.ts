@@ -8,6 +8,7 @@ import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
 import type { FeatureFinder } from "../../proto/model/feature-finder.ts";
 import { features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { TRAFFIC_CANARIES } from "../../proto/model/routes/features.ts";
 import { storedRouter, withKeptSettings } from "../../proto/model/service/kept-settings.ts";
 
 /** A unary call, or one message of a request stream. */
@@ -45,8 +46,10 @@ export function checkLeaderSupports(
 ): void {
   const kind = KINDS[call.name as keyof ControlService];
   if (kind === undefined) return;
+  const hasCanary = (call.request as { readonly trafficCanary?: object }).trafficCanary !== undefined;
   const unknown = specsOf(call)
     .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
+    .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(

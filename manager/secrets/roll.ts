@@ -4,8 +4,10 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { UpdateStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedFile, NormalizedService } from "../../proto/model/objects.ts";
+import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { mapReferences } from "../control/secrets/references.ts";
 import { versionsIn } from "../control/secrets/usage.ts";
+import { withTrafficCanary } from "../control/services/traffic-canary.ts";
 import { withSpec } from "../control/services/update-service.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -68,6 +70,8 @@ function withCurrent(
   // A changed password must not rerun a migration or promote a canary.
   if (jobStatus?.specVersion === specVersion)
     return { ...changed, jobStatus: { ...jobStatus, specVersion: changed.specVersion } };
+  const trafficCanary = pendingCanary(updateStatus);
+  if (trafficCanary !== undefined) return withTrafficCanary(changed, trafficCanary, tx.atMs);
   const canary = updateStatus?.canary ?? 0;
   return canary === 0 ? changed : { ...changed, updateStatus: UpdateStatus.create({ canary }) };
 }

@@ -6,6 +6,7 @@ import { PassRunner } from "../../manager/leader/pass-runner.ts";
 import { allCreateEvents } from "../../manager/leader/resync.ts";
 import { leaderPasses } from "../../manager/leader/reconcile-loop.ts";
 import { allocateSubnets, poolsOf } from "../../manager/addresses/subnets.ts";
+import { CanaryObserver } from "../../manager/orchestrator/canary/observer.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../manager/store/tx.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -59,6 +60,8 @@ export class FakeCluster {
   jobEnd: (task: NormalizedTask) => State | undefined = () => TaskState.COMPLETE;
   /** Called after each committed run of the passes. */
   afterRun: (view: ReadTx) => void = () => undefined;
+  /** Takes the routers' samples. A new leader has another. */
+  canaries: CanaryObserver = new CanaryObserver();
   #runner: PassRunner;
   #ids = 0;
   #next: number | null = null;
@@ -76,6 +79,7 @@ export class FakeCluster {
 
   /** Switches to a new leader with no in-memory state. */
   newLeader(): void {
+    this.canaries = new CanaryObserver();
     this.#runner = this.#makeRunner();
     this.#runner.observe(allCreateEvents(this.view));
   }
@@ -256,7 +260,7 @@ export class FakeCluster {
   }
 
   #makeRunner(): PassRunner {
-    const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`);
+    const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`, undefined, { canaries: this.canaries });
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }
 

@@ -1,6 +1,7 @@
 // A fake cluster behind the real control API, for tests of one service's updates. Images behave as in stack-cluster.ts,
 // and those in `missing` are rejected during preparation.
 
+import type { UpdateServiceRequest } from "../../proto/gen/control.ts";
 import { ServiceSpec, UpdateConfig } from "../../proto/gen/specs.ts";
 import { type NormalizedService, type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
@@ -59,7 +60,7 @@ export class UpdateCluster extends StackCluster {
     this.pass(60);
   }
 
-  async update(changes: readonly Change[], request: { readonly canary?: number } = {}): Promise<void> {
+  async update(changes: readonly Change[], request: Pick<UpdateServiceRequest, "canary" | "trafficCanary"> = {}): Promise<void> {
     const { id, meta, spec: before } = this.web;
     const spec = changes.reduce((each, change) => change(each), before);
     await this.client.updateService({ id, version: meta.version, spec, knowsFiles: true, ...request }, LOCAL);

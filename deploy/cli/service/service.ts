@@ -3,10 +3,11 @@
 import type { Command } from "commander";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
+import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { effectiveSettingsJson, serviceJson } from "../../docker/json/objects.ts";
 import { mergeJson } from "../../docker/json/swarm/json-paths.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { nodeRef } from "../node/ref.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
@@ -55,6 +56,8 @@ export function addService(command: Command, context: Context): void {
     .option("--plan", PLAN_HELP)
     .option("--rollback", "Rollback to previous specification")
     .option("--canary <uint>", "Update only this many tasks, then wait for `service promote`")
+    .option("--canary-traffic <percent>", "Send this share of routed requests to the new version, then promote it or roll back")
+    .option("--canary-duration <duration>", "How long --canary-traffic compares the versions (default 5m)")
     .option("-q, --quiet", "Suppress progress output")
     .argument("<service>")
     .action((ref: string, options: FlagValues) => updateService(context, ref, options));
@@ -89,7 +92,10 @@ export function addService(command: Command, context: Context): void {
       const control = await context.control();
       const services: string[] = [];
       await forEachRef(context, refs, async (ref) => {
-        services.push((await control.getService({ ref }, { signal })).id);
+        const { id, updateStatus } = await control.getService({ ref }, { signal });
+        services.push(id);
+        const canary = canarySummary(updateStatus);
+        if (canary !== "" && options.quiet !== true && options.format === undefined) warn(context, `${ref}: ${canary}`);
       });
       if (services.length === 0) return;
       const filters: Filter[] = [{ key: "service", values: services }];

@@ -12,11 +12,11 @@ import { splitWords } from "../../../proto/parse/words.ts";
 import { withoutStaleEdits } from "../../docker/json/swarm/api-spec.ts";
 import { type Context, print, warn } from "../context.ts";
 import { checkIsolationKnown } from "../daemon-feature.ts";
-import { parseIntegerFlag } from "../options.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { untilServiceServed } from "../route/wait.ts";
+import { requestedCanary } from "./canary.ts";
 import { changeService } from "./change.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
@@ -55,7 +55,7 @@ export async function updateService(context: Context, ref: string, requested: Fl
       { onVolumeUnavailable: parseWord(policy, "--on-volume-unavailable", VOLUME_POLICIES) },
     ]);
   if (given["plan"] === true) return planUpdate(context, ref, given);
-  const canary = canaryOf(given);
+  const canary = await requestedCanary(context, given);
   const logins =
     given["withRegistryAuth"] === true
       ? await credentialsToSend(context, [await specAfter(context, ref, given)])
@@ -126,21 +126,16 @@ async function specAfter(context: Context, ref: string, given: FlagValues): Prom
 }
 
 async function planUpdate(context: Context, ref: string, given: FlagValues): Promise<void> {
+  const canary = await requestedCanary(context, given);
   const service = await currentService(context, ref);
   const pinned = await newlyPinned(context, service, given);
-  await showPlan(context, { id: service.id, ...(await requestFor(context, service, { given, pinned })) });
+  await showPlan(context, { id: service.id, ...(await requestFor(context, service, { given, pinned })), ...canary });
+  if (canary.trafficCanary !== undefined)
+    print(context, "These are the tasks during the canary. If it is promoted, the others are replaced too.");
 }
 
 function updateWithRollback(context: Context, ref: string, given: FlagValues): Promise<void> {
   const others = Object.keys(given).filter((name) => !WITH_ROLLBACK.includes(name));
   if (others.length > 0) throw new SwarmError("InvalidArgument", "other flags may not be combined with --rollback");
   return rollbackService(context, ref, { to: 0, detach: given["detach"] === true, quiet: given["quiet"] === true });
-}
-
-function canaryOf({ canary }: FlagValues): { readonly canary?: number } {
-  return typeof canary === "string" ? { canary: parseCanary(canary) } : {};
-}
-
-export function parseCanary(text: string): number {
-  return parseIntegerFlag(text, { flag: "--canary", min: 1, max: 100_000 });
 }

@@ -22,6 +22,7 @@ import { withEffectiveDigest } from "../services/image.ts";
 import { withEffectiveMounts } from "../services/mounts.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/networks.ts";
 import { checkedSpec, findService, warningsOf } from "../services/services.ts";
+import { withRequestedCanary } from "../services/traffic-canary.ts";
 import { withSpec } from "../services/update-service.ts";
 
 export interface PlanDeps {
@@ -54,10 +55,11 @@ export async function planService(
     );
   checkConflicts(view, before?.id ?? "", spec);
   checkHostSysctls(view, spec, before?.spec);
+  const tx = { ...view, atMs: 0 };
   const after =
     before === undefined
       ? normalizeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
-      : withSpec({ ...view, atMs: 0 }, before, spec);
+      : withRequestedCanary(tx, { before, after: withSpec(tx, before, spec) }, request);
   deps.admitPlan?.({ old: before, object: after });
   const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
   const future = after === before ? present : await deps.playOut(after, signal);

@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
@@ -19,6 +20,7 @@ export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: Uni
 function hasRun(tx: ReadTx, service: NormalizedService, now: UnixMs): boolean {
   const { updateStatus: status } = service;
   if (isJob(service.spec) || (isCompleted(status) && service.workingSpec === undefined)) return true;
+  if (pendingCanary(status) !== undefined) return false;
   const placed = tx.tasks
     .byService(service.id)
     .filter((task) => wantsToRun(task.desiredState) && task.status.state >= TaskState.ASSIGNED);

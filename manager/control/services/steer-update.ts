@@ -4,6 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { type ServiceDeps, findService } from "./services.ts";
 import { invalidField } from "../validate/fields.ts";
@@ -31,6 +32,14 @@ export function resumed(status: UpdateStatus): UpdateStatus {
   };
 }
 
+/** Returns the status of an update that goes on to all tasks. */
+export function promoted(status: UpdateStatus, how: string): UpdateStatus {
+  const released = { ...(isPaused(status) ? resumed(status) : status), canary: 0 };
+  const canary = pendingCanary(status);
+  if (canary === undefined) return released;
+  return { ...released, message: "update in progress", trafficCanary: { ...canary, verdict: `promoted ${how}` } };
+}
+
 function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
   const { updateStatus: status } = service;
   const { name } = service.spec;
@@ -42,14 +51,14 @@ function steered(service: NormalizedService, action: SteerUpdateRequest_Action):
       return paused(status);
     case SteerUpdateRequest_Action.RESUME:
       if (!isPaused(status)) throw no(`the update of service ${name} is not paused: there is nothing to resume`);
-      if (status.canary > 0)
+      if (status.canary > 0 && status.trafficCanary === undefined)
         throw no(
           `the update of service ${name} is held by its canary: continue with "service promote ${name}", or revert with "service rollback ${name}"`,
         );
       return resumed(status);
     case SteerUpdateRequest_Action.PROMOTE:
       if (status === undefined || status.canary === 0) throw no(`service ${name} has no canary to promote`);
-      return { ...(isPaused(status) ? resumed(status) : status), canary: 0 };
+      return promoted(status, "by hand");
     default:
       throw unknown(action);
   }

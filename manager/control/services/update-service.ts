@@ -7,9 +7,12 @@ import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -29,6 +32,7 @@ import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
+import { withRequestedCanary } from "./traffic-canary.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 
@@ -87,7 +91,8 @@ export async function updateService(
             request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, service.spec),
           ),
     );
-    const changed = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
+    const after = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
+    const changed = withRequestedCanary(tx, { before: service, after }, request);
     if (request.canary !== undefined) checkCanaryBase(tx, changed);
     addServiceCredentials(tx, changed, logins);
     if (changed === service) return;
@@ -129,7 +134,9 @@ function checkedUpdate(
   return spec;
 }
 
-function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
+function checkCanary({ canary, rollbackTo, trafficCanary }: UpdateServiceRequest): void {
+  if (trafficCanary !== undefined && rollbackTo !== undefined)
+    throw fieldError("trafficCanary", "a rollback applies to all tasks: it cannot be combined with --canary-traffic");
   if (canary === undefined) return;
   checkNumber({ path: "canary", value: canary }, { min: 1, max: CANARY_MAX });
   if (rollbackTo !== undefined)
@@ -201,7 +208,7 @@ function changedService(
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
     specVersion: sameTasks ? service.specVersion : service.specVersion + 1,
     updateStatus: isRollback
-      ? rollbackStatus(spec, tx.atMs)
+      ? rollbackStatus(service, spec, tx.atMs)
       : sameTasks
         ? statusWithoutRestart(service, spec)
         : canaryStatus(canary),
@@ -239,10 +246,13 @@ function withTasksOf(
 }
 
 /** Jobs have no rollback status, because their next run simply uses the other spec. */
-function rollbackStatus(spec: NormalizedServiceSpec, atMs: number): UpdateStatus | undefined {
+function rollbackStatus(service: NormalizedService, spec: NormalizedServiceSpec, atMs: number): UpdateStatus | undefined {
   if (isJob(spec)) return undefined;
   const state = UpdateStatus_State.ROLLBACK_STARTED;
-  return UpdateStatus.create({ state, startedAtMs: atMs, message: "manually requested rollback" });
+  // The canary's tasks must not get a larger share while they are being removed.
+  const isToBaseline = sameButPlacement(spec.task, (workingSpecOf(service) ?? service.spec).task);
+  const trafficCanary = isToBaseline ? pendingCanary(service.updateStatus) : undefined;
+  return UpdateStatus.create({ state, startedAtMs: atMs, message: "manually requested rollback", trafficCanary });
 }
 
 function canaryStatus(canary: number): UpdateStatus | undefined {

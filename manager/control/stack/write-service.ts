@@ -19,7 +19,6 @@ import {
   StepState,
   type NormalizedDeployment,
 } from "../../../proto/model/service/stack.ts";
-import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -27,7 +26,7 @@ import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkConflicts } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
-import { resumed } from "../services/steer-update.ts";
+import { promoted } from "../services/steer-update.ts";
 import { lastWorkingSpec } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
@@ -91,7 +90,7 @@ function created({ tx, newId }: Writer, spec: NormalizedServiceSpec): Normalized
 function unpaused(service: NormalizedService): NormalizedService {
   const { updateStatus: status } = service;
   if (status === undefined) return service;
-  return { ...service, updateStatus: { ...(isPaused(status) ? resumed(status) : status), canary: 0 } };
+  return { ...service, updateStatus: promoted(status, "by a stack deploy") };
 }
 
 /** A rollback never runs a job, because an old migration must not run against the new schema. */

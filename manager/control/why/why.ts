@@ -8,6 +8,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
+import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { LoadBook } from "../../placement/load-book.ts";
@@ -125,5 +126,5 @@ function isFailure(state: TaskState): boolean {
 }
 
 export function reasonOf({ updateStatus }: NormalizedService): string {
-  return isPaused(updateStatus) ? `the update is paused: ${updateStatus.message}` : "";
+  return isPaused(updateStatus) ? `the update is paused: ${updateStatus.message}` : canarySummary(updateStatus);
 }

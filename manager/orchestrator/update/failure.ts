@@ -6,6 +6,7 @@ import { printDuration } from "../../../proto/base/units.ts";
 import { isStoppedByHost } from "../../../proto/model/task/host-shutdown.ts";
 import { isContainerLost } from "../../../proto/model/task/lost-container.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isPullProgressing } from "../../../proto/model/task/pulling.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -46,12 +47,19 @@ export function failureOf(
   const lost = slot.tasks.find((task) => isInterrupted(task, service) && isContainerLost(task.status));
   const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
   for (const task of slot.tasks) {
+    if (isCrashedCanary(task, service)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
     if (!isCreatedByUpdate(task, service) || (task === lost && isReplaced)) continue;
     if (endedTooSoon(task, plan.monitorMs)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
     const deadline = progressAt(task) + plan.progressDeadlineMs;
     if (isStuck(task) && now >= deadline) return { slot, atMs: deadline, reason: stuckReason(task, plan) };
   }
   return undefined;
+}
+
+/** A traffic canary is monitored until it is promoted, also after a move. */
+function isCrashedCanary({ specVersion, status }: NormalizedTask, service: NormalizedService): boolean {
+  if (pendingCanary(service.updateStatus) === undefined || specVersion !== service.specVersion) return false;
+  return EXITED_STATES.includes(status.state) && !isContainerLost(status) && !isStoppedByHost(status);
 }
 
 function endedTooSoon(task: NormalizedTask, monitorMs: number): boolean {

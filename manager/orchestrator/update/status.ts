@@ -6,6 +6,8 @@ import { never } from "../../../proto/base/assert.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
@@ -17,7 +19,7 @@ export type Verdict =
   /** `service` already has the spec of the last version that ran. */
   | { readonly kind: "rollBack"; readonly service: NormalizedService };
 
-interface RollbackFacts {
+export interface RollbackFacts {
   readonly now: UnixMs;
   readonly whyNoRollback: (to: NormalizedServiceSpec) => string | undefined;
 }
@@ -37,7 +39,7 @@ export function withUpdateStarted(service: NormalizedService, now: UnixMs): Norm
   });
 }
 
-/** Records new failures and applies the failure action. */
+/** Records new failures and applies the failure action. Any failure rolls a traffic canary back. */
 export function afterFailures(before: NormalizedService, view: UpdateView, info: RollbackFacts): Verdict {
   const service = withExcused(before, view);
   const { updateStatus: status } = service;
@@ -45,9 +47,10 @@ export function afterFailures(before: NormalizedService, view: UpdateView, info:
   if (status === undefined || first === undefined) return { kind: "goOn", service };
   const failedSlots = [...status.failedSlots, ...view.failures.map(({ slot }) => slotLabel(slot.current))];
   const counted = withStatus(service, { ...status, failedSlots });
+  if (pendingCanary(status) !== undefined) return rolledBack(counted, first.reason, info);
   const { failureAction, maxFailureRatio } = view.plan;
   // Failed slots that were later scaled away count in both the numerator and the denominator.
-  if (failedSlots.length / Math.max(view.slotCount, failedSlots.length) <= maxFailureRatio)
+  if (failedSlots.length / Math.max(view.slots.length, failedSlots.length) <= maxFailureRatio)
     return { kind: "goOn", service: counted };
   switch (failureAction) {
     case UpdateConfig_FailureAction.CONTINUE:
@@ -107,11 +110,13 @@ export function withUpdateCompleted(
 export function withUpdateProgress(service: NormalizedService, trouble: string): NormalizedService {
   const { updateStatus: status } = service;
   if (!isUpdateInProgress(status) || isRollback(status)) return service;
-  const message = trouble === "" ? "update in progress" : `update in progress: ${trouble}`;
+  const canary = pendingCanary(status);
+  const usual = canary === undefined ? "update in progress" : canaryProgressText(canary);
+  const message = trouble === "" ? usual : `update in progress: ${trouble}`;
   return message === status.message ? service : withStatus(service, { ...status, message });
 }
 
-function paused(service: NormalizedService, reason: string): NormalizedService {
+export function paused(service: NormalizedService, reason: string): NormalizedService {
   const status = service.updateStatus ?? UpdateStatus.create();
   const back = isRollback(status);
   const message = `${back ? "rollback" : "update"} paused ${reason}`;
@@ -123,7 +128,7 @@ function paused(service: NormalizedService, reason: string): NormalizedService {
  * Pauses instead if a rollback is impossible. Afterwards there is no previous spec, so another rollback must name a
  * revision.
  */
-function rolledBack(service: NormalizedService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
+export function rolledBack(service: NormalizedService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
   const spec = workingSpecOf(service);
   const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
   if (spec === undefined) return stop("there is no previous spec to roll back to");
@@ -131,6 +136,7 @@ function rolledBack(service: NormalizedService, reason: string, { now, whyNoRoll
   if (rejection !== undefined) return stop(`it cannot be rolled back: ${rejection}`);
   const message = `update rolled back ${reason}`;
   const state = UpdateStatus_State.ROLLBACK_STARTED;
+  const trafficCanary = pendingCanary(service.updateStatus);
   return {
     kind: "rollBack",
     service: {
@@ -139,7 +145,7 @@ function rolledBack(service: NormalizedService, reason: string, { now, whyNoRoll
       previousSpec: undefined,
       workingSpec: undefined,
       specVersion: service.specVersion + 1,
-      updateStatus: UpdateStatus.create({ state, startedAtMs: now, message, reason: message }),
+      updateStatus: UpdateStatus.create({ state, startedAtMs: now, message, reason: message, trafficCanary }),
     },
   };
 }

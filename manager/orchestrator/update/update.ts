@@ -5,19 +5,23 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { STANDBYS } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
-import { UPDATE_CAUSE, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { TaskState, isServing, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { UPDATE_CAUSE, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
-import { NO_RESTARTS, replaceTask, stopTask } from "../new-task.ts";
+import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
+import { replaceableSlots, spareSlots } from "../canary/slots.ts";
+import { afterObservation } from "../canary/verdict.ts";
+import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
-import { afterFailures, withUpdateCompleted, withCanaryHeld, withUpdateProgress, withUpdateStarted } from "./status.ts";
+import { type Verdict, afterFailures, withUpdateCompleted, withCanaryHeld, withUpdateProgress, withUpdateStarted } from "./status.ts";
 import { type UpdateView, updateViewOf } from "./view.ts";
 
 interface Run {
@@ -35,6 +39,7 @@ export class UpdatePass implements Pass {
   readonly name = "update";
   readonly #newId: NewId;
   readonly #whyNoRollback: RollbackCheck;
+  readonly #canaries: CanaryObserver;
   /** IDs of services to check in full. */
   readonly #dirty = new Set<string>();
   /** IDs of changed tasks, which may require checking their service. */
@@ -45,9 +50,10 @@ export class UpdatePass implements Pass {
   /** When to recheck each waiting service, keyed by service ID. */
   readonly #wakes = new Map<string, UnixMs>();
 
-  constructor(newId: NewId, whyNoRollback: RollbackCheck) {
+  constructor(newId: NewId, whyNoRollback: RollbackCheck, canaries: CanaryObserver) {
     this.#newId = newId;
     this.#whyNoRollback = whyNoRollback;
+    this.#canaries = canaries;
   }
 
   observe(event: StoreEvent): void {
@@ -83,6 +89,7 @@ export class UpdatePass implements Pass {
   #service(tx: WriteTx, id: string, run: Run): StepResult {
     this.#wakes.delete(id);
     const service = tx.services.get(id);
+    if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus)) this.#canaries.forget(id);
     if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
     const slots = currentSlots(tx, service, run.limit);
     if (slots === undefined) return "full";
@@ -96,10 +103,7 @@ export class UpdatePass implements Pass {
   /** Performs one step of an update in progress. Returns false if the transaction fills up first. */
   #advance(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
     const { view } = found;
-    const verdict = afterFailures(found.service, view, {
-      now: run.now,
-      whyNoRollback: (to) => this.#whyNoRollback(tx, { service: found.service, to }),
-    });
+    const verdict = this.#verdict(tx, found, run.now);
     const { service } = verdict;
     if (verdict.kind === "rollBack") return this.#rollBack(tx, service, run);
     if (!put(tx, service, run.limit)) return false;
@@ -107,16 +111,35 @@ export class UpdatePass implements Pass {
     // Tasks whose successors are withdrawn get the latest version number in the next run.
     if (!view.returning.every(({ current }) => stopTask(tx, current, run.limit))) return false;
     if (!this.#replace(tx, { service, view }, run)) return false;
-    if (!put(tx, nextStatus(service, view, run.now), run.limit)) return false;
-    if (view.wake !== null) this.#wakes.set(service.id, view.wake);
+    const next = nextStatus(service, view, run.now);
+    // Removing them causes another step, which completes the update.
+    const spare = isCompleted(next.updateStatus) ? spareSlots(service, view.slots) : [];
+    if (spare.length > 0) return spare.flatMap(({ tasks }) => tasks).every((task) => removeTask(tx, task, run.limit));
+    if (!put(tx, next, run.limit)) return false;
+    const wake = pendingCanary(service.updateStatus) === undefined ? view.wake : run.now + LOOK_INTERVAL_MS;
+    if (wake !== null) this.#wakes.set(service.id, wake);
     return true;
+  }
+
+  #verdict(tx: ReadTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, now: UnixMs): Verdict {
+    const { view } = found;
+    const facts = {
+      now,
+      whyNoRollback: (to: NormalizedServiceSpec) => this.#whyNoRollback(tx, { service: found.service, to }),
+    };
+    const verdict = afterFailures(found.service, view, facts);
+    const { service } = verdict;
+    const canary = pendingCanary(service.updateStatus);
+    if (verdict.kind !== "goOn" || canary === undefined) return verdict;
+    const isStarting = view.busy > 0 && !view.fresh.some(({ current }) => isServing(current));
+    const observation = this.#canaries.look(tx, { service, canary, isStarting, now });
+    return afterObservation(service, { canary, observation }, facts);
   }
 
   /** Replaces as many more tasks as parallelism and the canary allow. */
   #replace(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
     const { service, view } = found;
-    const { canary = 0 } = service.updateStatus ?? {};
-    const left = canary === 0 ? Infinity : canary - view.fresh.length;
+    const left = replaceableSlots(service) - view.fresh.length;
     const room = Math.max(0, Math.min(view.plan.parallelism - view.busy, left));
     for (const { current: old } of view.outdated.slice(0, room)) {
       // A global task on a newly excluded node gets no successor.
@@ -165,6 +188,7 @@ function concerns(tx: WriteTx, task: NormalizedTask): boolean {
 /** Completes or holds the update if nothing is left to replace. Otherwise reports its progress. */
 function nextStatus(service: NormalizedService, view: UpdateView, now: UnixMs): NormalizedService {
   const { canary = 0 } = service.updateStatus ?? {};
+  if (pendingCanary(service.updateStatus) !== undefined) return withUpdateProgress(service, view.trouble);
   const isOut = view.outdated.length === 0;
   const isHeldBack = canary > 0 && view.fresh.length >= canary;
   if (view.returning.length > 0 || !view.isSettled || !(isOut || isHeldBack))

@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
@@ -23,7 +24,7 @@ import { leavingUntil, stageOf } from "./timing.ts";
 export interface UpdateView {
   readonly plan: UpdatePlan;
   /** All slots of the service, whatever their state. */
-  readonly slotCount: number;
+  readonly slots: readonly Slot[];
   /** Slots still to be replaced, in replacement order. */
   readonly outdated: readonly Slot[];
   /** Slots whose current task has the new spec, running or not. */
@@ -103,8 +104,11 @@ export function updateViewOf(
     if (stage.isWatched) isSettled = false;
     if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
   }
+  // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
+  if (pendingCanary(service.updateStatus) !== undefined)
+    view.outdated = view.outdated.filter((slot) => slot !== slots[0]).reverse();
   view.outdated.sort((a, b) => updatePriority(tx, a, service) - updatePriority(tx, b, service));
-  return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
+  return { ...view, plan, slots, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
 /** A prepared standby is waiting for the update, for example while it is paused, so it has not failed. */

@@ -17,7 +17,7 @@ import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { activeDeploymentSteps, isOnDownNode, serviceLabelsOf } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";
-import { type SpecChange, isReduction } from "./service-change.ts";
+import { type SpecChange, isReduction, peakExtraTasks } from "./service-change.ts";
 
 export const NOT_ON_MANAGERS = "node.role!=manager";
 /** Nodes round a smaller limit up to the kernel's minimum quota. */
@@ -86,8 +86,8 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
         `${measure.noun}: the user's tasks that are still stopping total ${measure.print(stopping)}, and the limit is ${measure.print(limit)}: try again when they have stopped`,
       );
     const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
-    const useAfter = ({ after, fallback }: SpecChange): number =>
-      after === undefined ? 0 : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task }));
+    const useAfter = ({ after, extraTasks = 0, fallback }: SpecChange): number =>
+      after === undefined ? 0 : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task })) + extraTasks * measure.perTask(after.task);
     if (changes.every((change) => isReduction(change) || useAfter(change) <= use(change.before))) continue;
     const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
     const others = sum([...currentUse(review, measure)].map(([name, amount]) => (changed.has(name) ? 0 : amount)));
@@ -122,7 +122,8 @@ function currentUse(review: Review, measure: Measure): ReadonlyMap<string, numbe
     // A paused update leaves tasks of an earlier version running.
     const outdated = tasks.some(({ specVersion }) => specVersion !== service.specVersion) && !isJob(spec);
     if (outdated) raise(spec.name, sum(tasks.map((task) => measure.perTask(task.spec))));
-    for (const each of [spec, specStillNeeded(service)]) raise(spec.name, useOf(view, each, measure));
+    const extra = peakExtraTasks(service) * measure.perTask(spec.task);
+    for (const each of [spec, specStillNeeded(service)]) raise(spec.name, useOf(view, each, measure) + extra);
   }
   for (const { service, specBefore } of activeDeploymentSteps(view))
     for (const spec of [service, specBefore])

@@ -2,6 +2,7 @@
 
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { extraCanarySlots } from "../../../proto/model/routes/canary-tasks.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { isRollback } from "../../../proto/model/service/update-plan.ts";
@@ -13,6 +14,8 @@ export interface SpecChange {
   readonly after: NormalizedServiceSpec | undefined;
   /** An earlier task spec that a canary or an automatic rollback can start, possibly with the new replica count. */
   readonly fallback?: NormalizedServiceSpec | undefined;
+  /** Tasks of a traffic canary that can run beside the replicas. */
+  readonly extraTasks?: number | undefined;
   /** The spec that a failed stack deploy restores, if that is not `before`. */
   readonly restored?: NormalizedServiceSpec | undefined;
 }
@@ -37,5 +40,9 @@ export function changeOfService({
   const isCanary = (updateStatus?.canary ?? 0) > 0;
   const rollsBack = spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK && !isRollback(updateStatus);
   const fallback = isCanary || (rollsBack && earlier !== old?.spec) ? earlier : undefined;
-  return { before: old?.spec, after: pendingDelete ? undefined : spec, fallback };
+  return { before: old?.spec, after: pendingDelete ? undefined : spec, fallback, extraTasks: peakExtraTasks(object) };
+}
+
+export function peakExtraTasks(service: NormalizedService): number {
+  return extraCanarySlots(service, service.spec.autoscale?.max);
 }

@@ -23,7 +23,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
       {
         message: progressText,
         reason: progressText,
-        trafficCanary: maskOf<Objects.TrafficCanary>()(["share", "durationMs"], {}),
+        trafficCanary: maskOf<Objects.TrafficCanary>()(["share", "durationMs", "tasks", "verdict"], {}),
       },
     ),
     jobStatus: maskOf<Objects.JobStatus>()(

@@ -2,6 +2,7 @@
 // are known to quote none of these are shown, so a new or reworded message is hidden.
 
 import type { TaskStatus } from "../../../proto/gen/objects.ts";
+import { BECAUSE_CANARY, CANARY_IN_PROGRESS } from "../../../proto/model/routes/canary-text.ts";
 import { CANCELLED_BY, IS_REMOVING } from "../../../proto/model/service/stack.ts";
 import { AFTER_CANARY, EXCEPT_FOR } from "../../../proto/model/service/update-plan.ts";
 import { LOST_CONTAINER } from "../../../proto/model/task/lost-container.ts";
@@ -22,6 +23,7 @@ const LEAD_INS: readonly RegExp[] = [
   /^(failed to \w+ )?(network|secret|config|service|task) [\w.-]+: /,
   /^(its previous spec was restored, with )?\d+\/\d+ (running|completed); /,
   /^update in progress: [\w.-]+ is not running yet: /,
+  new RegExp(`^update paused ${BECAUSE_CANARY} [^:]*; it cannot be rolled back: `),
   /^(update|rollback) (paused|rolled back) due to failure or early termination of task \w+(: |; |$)/,
   /^(update|rollback) (paused|rolled back) because task [\w.-]+ \(\w+\) is not running [\w .]+: /,
 ];
@@ -30,6 +32,7 @@ const LEAD_INS: readonly RegExp[] = [
 const STATES: readonly RegExp[] = [
   /^((update|rollback) (in progress|paused by hand|completed)|manually requested rollback)$/,
   new RegExp(`^((update|rollback) completed ${EXCEPT_FOR} |update paused ${AFTER_CANARY} |${CANCELLED_BY}).*$`),
+  new RegExp(`^(${CANARY_IN_PROGRESS}|update (paused|rolled back) ${BECAUSE_CANARY}) (?!.*cannot be rolled back).*$`),
   new RegExp(`^[^:]*${IS_REMOVING}$`),
   /^(\d+\/\d+ (running|completed)|scheduled|not run again)$/,
 ];

@@ -68,6 +68,7 @@ function updateStatusSections({ updateStatus }: NormalizedService, nowMs: number
     ["Completed", completedAtMs === 0 ? "" : `${humanDuration(nowMs - completedAtMs)} ago`],
     ["Message", message],
     ["Reason", reason === message ? "" : reason],
+    ["Canary", updateStatus.trafficCanary?.verdict ?? ""],
   ];
   return [["UpdateStatus", status]];
 }

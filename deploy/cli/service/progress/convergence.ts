@@ -2,6 +2,8 @@
 // and draws the result. Jobs are handled in convergence-job.ts.
 
 import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
+import { canaryTaskCount, extraCanarySlots } from "../../../../proto/model/routes/canary-tasks.ts";
+import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
 import { isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -35,7 +37,7 @@ export function serviceProgress(
 ): ProgressView {
   if (isJob(service.spec)) return jobProgress(service, tasks, sinceMs);
   const replicas = replicasOf(service.spec);
-  const wanted = replicas ?? desiredNodeCount(tasks);
+  const wanted = wantedTasks(service, tasks);
   const slots = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
   // A task with a standby is about to be replaced, or its node is down and its running state is stale.
   const unsettled = new Set(
@@ -44,7 +46,8 @@ export function serviceProgress(
   const running = [...slots].filter(([slot, inSlot]) => inSlot.some(isUp) && !unsettled.has(slot)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
-  const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
+  const noun = pendingCanary(service.updateStatus) === undefined ? "tasks" : "canary tasks";
+  const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} ${noun}`;
   const isBack = isUpdateInProgress(service.updateStatus) && isRollback(service.updateStatus);
   const shown = new Map([...slots].filter(([, inSlot]) => inSlot.some((task) => wantsToRun(task.desiredState))));
   return {
@@ -56,6 +59,13 @@ export function serviceProgress(
     mayBeIdle: isUpdateInProgress(service.updateStatus),
     outcome: outcomeOf({ service, slots, sinceMs, isThere: !isUnmade && running >= wanted }),
   };
+}
+
+/** A promoted canary's extra tasks count until they are removed. */
+function wantedTasks(service: NormalizedService, tasks: readonly NormalizedTask[]): number {
+  const canary = pendingCanary(service.updateStatus);
+  if (canary !== undefined) return canaryTaskCount(service, canary);
+  return (replicasOf(service.spec) ?? desiredNodeCount(tasks)) + extraCanarySlots(service);
 }
 
 /** Counts the nodes that should have a task, of any spec version. */
@@ -76,12 +86,13 @@ function outcomeOf(info: {
   const { service, slots, sinceMs, isThere } = info;
   const { updateStatus: update } = service;
   if (isPaused(update)) {
-    if (update.canary > 0 && !stoppedByFailures(update)) return { kind: "held", message: update.message };
+    if (update.canary > 0 && update.trafficCanary === undefined && !stoppedByFailures(update)) return { kind: "held", message: update.message };
     return {
       kind: "failed",
       reason: `service ${isRollback(update) ? "rollback" : "update"} paused: ${update.message}`,
     };
   }
+  if (pendingCanary(update) !== undefined) return { kind: "waiting" };
   const isOver = !isUpdateInProgress(update);
   const ends = isOver ? repeatedExitReason(slots, sinceMs) : undefined;
   if (ends !== undefined) return { kind: "failed", reason: ends };

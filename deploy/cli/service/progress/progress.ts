@@ -9,7 +9,9 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../../proto/model/objects.ts";
-import { currentPlan, isRollback } from "../../../../proto/model/service/update-plan.ts";
+import { canarySummary } from "../../../../proto/model/routes/canary-text.ts";
+import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
+import { currentPlan, isPaused, isRollback } from "../../../../proto/model/service/update-plan.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { Screen, raceTimer } from "../../screen.ts";
@@ -91,7 +93,8 @@ async function watchUntilStable(
       if (view === undefined) continue;
       const { outcome } = view;
       const { rolledBack } = state;
-      const notes = rolledBack === undefined ? [] : [`rollback: ${rolledBack}`];
+      const notes = rolledBack === undefined ? state.canaryNotes() : [`rollback: ${rolledBack}`];
+      if (state.isCanarySuperseded) return "another update replaced the canary before it was judged";
       if (outcome.kind === "failed") {
         screen?.show(linesOf(view, notes));
         return outcome.reason;
@@ -149,6 +152,9 @@ class ServiceTracker {
   readonly #tasks: Map<string, NormalizedTask> = new Map<string, NormalizedTask>();
   #service: NormalizedService | undefined;
   #rolledBack: string | undefined;
+  #canaryStartedAtMs: number | undefined;
+  /** As of the last status that had a traffic canary. */
+  #isCanaryPending = false;
 
   constructor(options: ConvergeOptions & { readonly sinceMs: number }) {
     this.#options = options;
@@ -164,6 +170,19 @@ class ServiceTracker {
     return this.#rolledBack;
   }
 
+  /** Whether an update without a canary overtook a traffic canary, which therefore was never promoted. */
+  get isCanarySuperseded(): boolean {
+    const status = this.#service?.updateStatus;
+    return this.#isCanaryPending && status?.trafficCanary === undefined && !isRollback(status);
+  }
+
+  /** Describes a traffic canary that was in progress during the wait. */
+  canaryNotes(): readonly string[] {
+    const status = this.#service?.updateStatus;
+    const isCurrent = status !== undefined && status.startedAtMs === this.#canaryStartedAtMs;
+    return isCurrent && !isPaused(status) ? [canarySummary(status)] : [];
+  }
+
   take({ message, isSnapshot }: WatchUpdate): void {
     if (isSnapshot) this.#tasks.clear();
     for (const { action, object } of message.changes) {
@@ -171,7 +190,10 @@ class ServiceTracker {
       if (object?.$case === "service") {
         this.#service = normalizeService(object.value);
         this.removed ||= gone || this.#service.pendingDelete;
-        this.#noteRollback(this.#service.updateStatus);
+        const { updateStatus: status } = this.#service;
+        this.#noteRollback(status);
+        if (status?.trafficCanary !== undefined) this.#isCanaryPending = status.canary > 0;
+        if (pendingCanary(status) !== undefined) this.#canaryStartedAtMs = status?.startedAtMs;
       } else if (object?.$case === "task") {
         if (gone) this.#tasks.delete(object.value.id);
         else this.#tasks.set(object.value.id, normalizeTask(object.value));

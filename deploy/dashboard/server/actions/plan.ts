@@ -4,7 +4,7 @@ import { never } from "../../../../proto/base/assert.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { PlannedTask_Action } from "../../../../proto/gen/control.ts";
 import type { Context } from "../../../cli/context.ts";
-import { parseCanary } from "../../../cli/service/update.ts";
+import { parseCanary } from "../../../cli/service/canary.ts";
 import { imageVolumesOf } from "../../../cli/service/pinned-image.ts";
 import { nodeText, showPlan, taskSummary } from "../../../cli/service/plan.ts";
 import { earlierSpec } from "../../../cli/service/rollback.ts";

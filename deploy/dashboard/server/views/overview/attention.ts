@@ -9,6 +9,7 @@ import {
 } from "../../../../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
+import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
@@ -118,7 +119,9 @@ function* updateProblems(service: NormalizedService): Generator<Problem> {
   const status = service.updateStatus;
   const about = { subject: service.spec.name, path: ["services", service.spec.name] };
   const failed = updateFailed(service);
-  if (typeof failed === "object")
+  if (isPaused(status) && pendingCanary(status) !== undefined && status.failedSlots.length === 0)
+    yield { ...about, label: "Canary waiting", reason: status.message };
+  else if (typeof failed === "object")
     yield {
       ...about,
       label: isRollback(status) && !isPaused(status) ? "Update rolled back" : "Update failed",

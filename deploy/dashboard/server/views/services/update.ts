@@ -2,6 +2,7 @@
 
 import { type UpdateStatus, UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import {
   isPaused,
@@ -35,9 +36,15 @@ interface Step {
   readonly after: NormalizedTask | undefined;
 }
 
+/** Whether the update has a canary that can be promoted, and none of its tasks has failed. */
+function isCanary(update: UpdateStatus): boolean {
+  if (pendingCanary(update) !== undefined) return update.failedSlots.length === 0;
+  return update.canary > 0 && isPaused(update) && !stoppedByFailures(update);
+}
+
 export function updateStatusOf(update: UpdateStatus): Status {
   const isBack = isRollback(update);
-  if (update.canary > 0 && isPaused(update) && !stoppedByFailures(update)) return { tone: "warning", label: "Canary" };
+  if (isCanary(update)) return { tone: isPaused(update) ? "warning" : "busy", label: "Canary" };
   const tone = stoppedByFailures(update) ? "error" : "warning";
   const isSkipping = skippedSlots(update);
   if (isPaused(update)) return { tone, label: isBack ? "Rollback paused" : "Update paused" };
@@ -49,7 +56,7 @@ export function updateStatusOf(update: UpdateStatus): Status {
 export function serviceUpdate(snapshot: Snapshot, service: NormalizedService): ServiceUpdate | null {
   const { updateStatus: update } = service;
   if (update === undefined || update.state === UpdateStatus_State.UNKNOWN || isJob(service.spec)) return null;
-  const { canary, completedAtMs, message, reason, startedAtMs } = update;
+  const { completedAtMs, message, reason, startedAtMs } = update;
   const isOutdated = outdatedTest(snapshot, service);
   const failed = new Set(update.failedSlots);
   const steps = slotsOf(snapshot.tasksOf(service.id))
@@ -64,7 +71,7 @@ export function serviceUpdate(snapshot: Snapshot, service: NormalizedService): S
     status: updateStatusOf(update),
     message,
     reason: stoppedByFailures(update) && !message.includes(reason) ? reason : "",
-    isCanary: canary > 0 && isPaused(update) && !stoppedByFailures(update),
+    isCanary: isCanary(update),
     startedAtMs,
     completedAtMs,
     updated: steps.filter(({ status }) => status === STAGES.done).length,

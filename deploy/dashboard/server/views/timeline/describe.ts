@@ -46,6 +46,7 @@ const PREDICATES = new Map(
     "node create": "joined",
     "update rollback_started": "began to roll back",
     "update rollback_paused": "paused its rollback",
+    "update promoted": "had its canary promoted",
     "update rollback_completed": "was rolled back",
     "volume_copy ok": "is usable again",
     "volume_copy stale": "is stale",

@@ -1,0 +1,97 @@
+// Starts a traffic canary, and rejects one that could not be judged or would endanger data.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { UpdateServiceRequest } from "../../../proto/gen/control.ts";
+import { TrafficCanary, UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { canaryTaskCount, isCanaryInPlace } from "../../../proto/model/routes/canary-tasks.ts";
+import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
+import { isCanaryTask, pendingCanary } from "../../../proto/model/routes/canary.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
+import { sameButPlacement } from "../../../proto/model/task/version.ts";
+import { unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
+import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { fieldError } from "../validate/fields.ts";
+import { checkCanaryBase } from "./rollback-checks.ts";
+
+const FLAG = "--canary-traffic";
+const SHARE = { min: 0.01, max: 0.99 } as const;
+const DURATION_MS = { min: 1_000, max: 86_400_000, default: 300_000 } as const;
+
+/** `after` is the service as an update without a canary would leave it. */
+interface Change {
+  readonly before: NormalizedService;
+  readonly after: NormalizedService;
+}
+
+/** Returns `after` held by the requested traffic canary, if there is one. Throws if the service cannot have it. */
+export function withRequestedCanary(
+  tx: ReadTx & Pick<WriteTx, "atMs">,
+  change: Change,
+  request: Pick<UpdateServiceRequest, "canary" | "trafficCanary">,
+): NormalizedService {
+  if (request.trafficCanary === undefined) return change.after;
+  const { share, durationMs = DURATION_MS.default } = request.trafficCanary;
+  if (!(share >= SHARE.min && share <= SHARE.max))
+    throw fieldError("trafficCanary.share", `${FLAG} must be between 1% and 99%`);
+  if (!(durationMs >= DURATION_MS.min && durationMs <= DURATION_MS.max))
+    throw fieldError("trafficCanary.durationMs", "--canary-duration must be between 1s and 24h");
+  const canary = TrafficCanary.create({ share, durationMs, tasks: request.canary ?? 0 });
+  const after = withTrafficCanary(change.after, canary, tx.atMs);
+  const obstacle =
+    specObstacle({ ...change, after }) ?? baselineObstacle(tx, { ...change, after }) ?? sizeObstacle(after, canary);
+  if (obstacle !== undefined)
+    throw new SwarmError("FailedPrecondition", `service ${after.spec.name} cannot have a traffic canary: ${obstacle}`);
+  checkCanaryBase(tx, after);
+  return after;
+}
+
+/** The baseline becomes the previous spec, so that `service rollback` never returns to an earlier canary. */
+export function withTrafficCanary(service: NormalizedService, canary: TrafficCanary, atMs: number): NormalizedService {
+  const updateStatus = UpdateStatus.create({
+    state: UpdateStatus_State.UPDATING,
+    startedAtMs: atMs,
+    message: canaryProgressText(canary),
+    canary: Math.max(1, canaryTaskCount(service, canary)),
+    trafficCanary: canary,
+  });
+  return { ...service, previousSpec: workingSpecOf(service), workingSpec: undefined, updateStatus };
+}
+
+function specObstacle({ after, before }: Change): string | undefined {
+  const { spec, previousSpec: baseline = before.spec } = after;
+  if (replicasOf(spec) === undefined)
+    return `its mode is ${modeOf(spec)}, and only replicated services can have one: use --canary N instead`;
+  if (routesOf(spec).length === 0 || routesOf(baseline).length === 0)
+    return "only routes divide requests, and both versions need one: first add it with --route-add, or use --canary N instead";
+  if (sameButPlacement(spec.task, before.spec.task))
+    return `this update does not change what its tasks run, so there is nothing to compare: omit ${FLAG}, or add --force`;
+  if (sameButPlacement(spec.task, baseline.task))
+    return `this update returns to the last version that worked: run "service rollback ${spec.name}" instead`;
+  const old = unshareableVolumeError(baseline, FLAG);
+  return unshareableVolumeError(spec, FLAG) ?? (old && `${old}; make that change first, without a canary`);
+}
+
+function baselineObstacle(tx: ReadTx, { after, before }: Change): string | undefined {
+  const { name } = after.spec;
+  const tasks = tx.tasks.byService(after.id).filter(({ desiredState }) => wantsToRun(desiredState));
+  if (pendingCanary(before.updateStatus) === undefined && tasks.some((task) => isCanaryTask(after, task)))
+    return `its last update has not finished: wait for it, or end it with "service promote ${name}", "service resume ${name}" or "service rollback ${name}"`;
+  if (replicasOf(after.spec) === 0 || !tasks.some((task) => isServing(task) && !isCanaryTask(after, task)))
+    return `no task of the old version would be running to compare it with: start one, or omit ${FLAG}`;
+  return undefined;
+}
+
+function sizeObstacle(service: NormalizedService, canary: TrafficCanary): string | undefined {
+  const count = canaryTaskCount(service, canary);
+  if (count > 0)
+    return count < canary.tasks ? `it has too few replicas for --canary ${canary.tasks}: use at most ${count}` : undefined;
+  if (isCanaryInPlace(service))
+    return `with per-slot volumes or static addresses, the canary takes over a replica, and there is only one: scale to 2 or more first, or omit ${FLAG}`;
+  const source = exclusiveMounts(service.spec)[0]?.source ?? "";
+  return `its single replica must be the only writer of ${source}: mount that read-only, scale to 2 or more first, or omit ${FLAG}`;
+}

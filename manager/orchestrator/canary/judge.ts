@@ -1,0 +1,125 @@
+// Compares the errors and response times of a canary with those of the old version over the same period. Pure.
+
+import { printDuration } from "../../../proto/base/units.ts";
+import { printPercent } from "../../../proto/model/routes/canary-text.ts";
+import { LATENCY_BOUNDS_MS, latencyQuantileMs } from "../../../proto/model/routes/latency.ts";
+import { type Rate, evidenceOf, fractionOf } from "./evidence.ts";
+
+export interface Traffic {
+  readonly requests: number;
+  readonly errors: number;
+  readonly latencyCounts: readonly number[];
+}
+
+export interface Observation {
+  readonly canary: Traffic;
+  readonly baseline: Traffic;
+  readonly observedMs: number;
+}
+
+/** `reason` continues a sentence that starts with "its canary". */
+export type Judgement =
+  | { readonly kind: "wait" }
+  | { readonly kind: "promote" | "rollBack" | "pause"; readonly reason: string };
+
+/** Each version needs this many requests for a promotion. */
+export const REQUESTS_MIN = 100;
+
+/**
+ * Thresholds for `evidenceOf`. The judge looks every second, and each look is a chance to be wrong, so an early
+ * rollback needs far more evidence than the single look at the end.
+ */
+const EVIDENCE = { early: 14, final: 6, doubt: 3 } as const;
+/** One reset fails several requests at once, which looks like more evidence than it is. */
+const EARLY_BAD_MIN = 10;
+/** A version can be slow for a while after it starts, so latency alone rolls back only after this part of the duration. */
+const EARLY_LATENCY_FROM = 0.5;
+/** Differences below these fractions of all requests do not count. */
+const MARGINS = { errors: 0.001, latency: 0.02 } as const;
+/** Responses within this time are never slow. */
+const SLOW_MIN_MS = 25;
+/** With this many errors, being no worse than the old version is not enough. */
+const FAILING_FROM = 0.05;
+
+interface Finding {
+  readonly evidence: number;
+  readonly bad: number;
+  readonly text: string;
+}
+
+export function judge(observation: Observation, durationMs: number): Judgement {
+  const { observedMs } = observation;
+  const errors = errorFinding(observation);
+  const latency = latencyFindings(observation);
+  if (observedMs >= durationMs) return finalJudgement(observation, { errors, latency, durationMs });
+  const clear = [errors, ...(observedMs >= durationMs * EARLY_LATENCY_FROM ? latency : [])].find(
+    ({ bad, evidence }) => evidence >= EVIDENCE.early && bad >= EARLY_BAD_MIN,
+  );
+  return clear === undefined ? { kind: "wait" } : { kind: "rollBack", reason: clear.text };
+}
+
+function finalJudgement(
+  { baseline, canary }: Observation,
+  found: { readonly errors: Finding; readonly latency: readonly Finding[]; readonly durationMs: number },
+): Judgement {
+  const { errors, latency, durationMs } = found;
+  const worst = latency.reduce((a, b) => (b.evidence > a.evidence ? b : a), errors);
+  if (worst.evidence >= EVIDENCE.final) return { kind: "rollBack", reason: worst.text };
+  if (Math.min(canary.requests, baseline.requests) < REQUESTS_MIN) {
+    const counts = `${canary.requests} requests in ${printDuration(durationMs)} and the old version ${baseline.requests}`;
+    return { kind: "pause", reason: `had too little traffic: it got ${counts}, and each needs ${REQUESTS_MIN}` };
+  }
+  if (worst.evidence >= EVIDENCE.doubt) return { kind: "pause", reason: `may be worse: it ${worst.text}` };
+  const gain = evidenceOf({ better: errorRate(canary), worse: errorRate(baseline) }, MARGINS.errors);
+  if (fractionOf(errorRate(canary)) >= FAILING_FROM && gain < EVIDENCE.final)
+    return { kind: "pause", reason: `is failing, and so is the old version: it ${errors.text}` };
+  return { kind: "promote", reason: `${errors.text}${percentileText({ baseline, canary })}` };
+}
+
+/** A refused connection is an error, but its request is counted for the task that it was then sent to. */
+function errorRate({ errors, requests }: Traffic): Rate {
+  return { bad: errors, total: Math.max(requests, errors) };
+}
+
+function errorFinding({ baseline, canary }: Observation): Finding {
+  const [worse, better] = [errorRate(canary), errorRate(baseline)];
+  return {
+    evidence: evidenceOf({ better, worse }, MARGINS.errors),
+    bad: worse.bad,
+    text: `failed ${rateText(worse, "requests")}, against ${rateText(better, "requests")} for the old version`,
+  };
+}
+
+/**
+ * Compares the canary's responses above each bound with the baseline's above the bound before it. At the same bound,
+ * 49 ms against 51 ms would look like a total regression. This way, the canary must take at least twice as long.
+ */
+function latencyFindings({ baseline, canary }: Observation): readonly Finding[] {
+  const findings = LATENCY_BOUNDS_MS.flatMap((boundMs, index) => {
+    if (boundMs < SLOW_MIN_MS) return [];
+    const worse = slowerThan(canary, index);
+    const old = rateText(slowerThan(baseline, index), "responses");
+    return {
+      evidence: evidenceOf({ better: slowerThan(baseline, index - 1), worse }, MARGINS.latency),
+      bad: worse.bad,
+      text: `took over ${printDuration(boundMs)} for ${rateText(worse, "responses")}, against ${old} for the old version`,
+    };
+  });
+  // Of equal findings, the one with the highest bound says the most.
+  return findings.reverse().sort((a, b) => b.evidence - a.evidence);
+}
+
+function slowerThan({ latencyCounts }: Traffic, boundIndex: number): Rate {
+  const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
+  return { bad: sum(latencyCounts.slice(boundIndex + 1)), total: sum(latencyCounts) };
+}
+
+function rateText(rate: Rate, noun: string): string {
+  return `${rate.bad} of ${rate.total} ${noun} (${printPercent(fractionOf(rate))})`;
+}
+
+function percentileText({ baseline, canary }: Pick<Observation, "baseline" | "canary">): string {
+  const [newMs, oldMs] = [canary, baseline].map(({ latencyCounts }) => latencyQuantileMs(latencyCounts, 0.95));
+  if (newMs === undefined || oldMs === undefined) return "";
+  return `; 95% of its responses took up to ${printDuration(Math.ceil(newMs))}, against ${printDuration(Math.ceil(oldMs))}`;
+}
