@@ -61,7 +61,11 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
     new HomePass(),
-    new UpdatePass(newTaskId, (tx, rollback) => whyNoRollback(deps, tx, rollback), deps.canaries ?? new CanaryObserver()),
+    new UpdatePass(
+      newTaskId,
+      (tx, rollback) => whyNoRollback(deps, tx, rollback),
+      deps.canaries ?? new CanaryObserver(),
+    ),
     new RestartPass(newTaskId, draw),
     new SucceedPass(),
     new EnforcePass(newTaskId),

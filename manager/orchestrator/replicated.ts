@@ -63,7 +63,12 @@ export class ReplicatedPass implements Pass {
   /** Adds the new slots' numbers to `taken`. */
   #fill(
     tx: WriteTx,
-    gap: { readonly service: NormalizedService; readonly taken: Set<number>; readonly missing: number; readonly isCanary: boolean },
+    gap: {
+      readonly service: NormalizedService;
+      readonly taken: Set<number>;
+      readonly missing: number;
+      readonly isCanary: boolean;
+    },
     { now, limit }: Run,
   ): StepResult {
     const { taken } = gap;

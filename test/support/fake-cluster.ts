@@ -260,7 +260,9 @@ export class FakeCluster {
   }
 
   #makeRunner(): PassRunner {
-    const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`, undefined, { canaries: this.canaries });
+    const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`, undefined, {
+      canaries: this.canaries,
+    });
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }
 

@@ -60,7 +60,10 @@ export class UpdateCluster extends StackCluster {
     this.pass(60);
   }
 
-  async update(changes: readonly Change[], request: Pick<UpdateServiceRequest, "canary" | "trafficCanary"> = {}): Promise<void> {
+  async update(
+    changes: readonly Change[],
+    request: Pick<UpdateServiceRequest, "canary" | "trafficCanary"> = {},
+  ): Promise<void> {
     const { id, meta, spec: before } = this.web;
     const spec = changes.reduce((each, change) => change(each), before);
     await this.client.updateService({ id, version: meta.version, spec, knowsFiles: true, ...request }, LOCAL);

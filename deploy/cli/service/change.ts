@@ -8,7 +8,12 @@ import { retryOnConflict } from "../retry-conflict.ts";
 type Change = (
   service: NormalizedService,
 ) => Promise<
-  Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "trafficCanary" | "imageResolved" | "imageVolumes" | "logins">>
+  Partial<
+    Pick<
+      UpdateServiceRequest,
+      "spec" | "rollbackTo" | "canary" | "trafficCanary" | "imageResolved" | "imageVolumes" | "logins"
+    >
+  >
 >;
 
 /** Throws OutOfSequence if every attempt loses to a concurrent update. */

@@ -56,7 +56,10 @@ export function addService(command: Command, context: Context): void {
     .option("--plan", PLAN_HELP)
     .option("--rollback", "Rollback to previous specification")
     .option("--canary <uint>", "Update only this many tasks, then wait for `service promote`")
-    .option("--canary-traffic <percent>", "Send this share of routed requests to the new version, then promote it or roll back")
+    .option(
+      "--canary-traffic <percent>",
+      "Send this share of routed requests to the new version, then promote it or roll back",
+    )
     .option("--canary-duration <duration>", "How long --canary-traffic compares the versions (default 5m)")
     .option("-q, --quiet", "Suppress progress output")
     .argument("<service>")

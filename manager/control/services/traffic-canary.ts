@@ -89,7 +89,9 @@ function baselineObstacle(tx: ReadTx, { after, before }: Change): string | undef
 function sizeObstacle(service: NormalizedService, canary: TrafficCanary): string | undefined {
   const count = canaryTaskCount(service, canary);
   if (count > 0)
-    return count < canary.tasks ? `it has too few replicas for --canary ${canary.tasks}: use at most ${count}` : undefined;
+    return count < canary.tasks
+      ? `it has too few replicas for --canary ${canary.tasks}: use at most ${count}`
+      : undefined;
   if (isCanaryInPlace(service))
     return `with per-slot volumes or static addresses, the canary takes over a replica, and there is only one: scale to 2 or more first, or omit ${FLAG}`;
   const source = exclusiveMounts(service.spec)[0]?.source ?? "";

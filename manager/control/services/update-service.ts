@@ -246,7 +246,11 @@ function withTasksOf(
 }
 
 /** Jobs have no rollback status, because their next run simply uses the other spec. */
-function rollbackStatus(service: NormalizedService, spec: NormalizedServiceSpec, atMs: number): UpdateStatus | undefined {
+function rollbackStatus(
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+  atMs: number,
+): UpdateStatus | undefined {
   if (isJob(spec)) return undefined;
   const state = UpdateStatus_State.ROLLBACK_STARTED;
   // The canary's tasks must not get a larger share while they are being removed.

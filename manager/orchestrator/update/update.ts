@@ -21,7 +21,14 @@ import { afterObservation } from "../canary/verdict.ts";
 import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
-import { type Verdict, afterFailures, withUpdateCompleted, withCanaryHeld, withUpdateProgress, withUpdateStarted } from "./status.ts";
+import {
+  type Verdict,
+  afterFailures,
+  withUpdateCompleted,
+  withCanaryHeld,
+  withUpdateProgress,
+  withUpdateStarted,
+} from "./status.ts";
 import { type UpdateView, updateViewOf } from "./view.ts";
 
 interface Run {
@@ -89,7 +96,8 @@ export class UpdatePass implements Pass {
   #service(tx: WriteTx, id: string, run: Run): StepResult {
     this.#wakes.delete(id);
     const service = tx.services.get(id);
-    if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus)) this.#canaries.forget(id);
+    if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus))
+      this.#canaries.forget(id);
     if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
     const slots = currentSlots(tx, service, run.limit);
     if (slots === undefined) return "full";
@@ -121,7 +129,11 @@ export class UpdatePass implements Pass {
     return true;
   }
 
-  #verdict(tx: ReadTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, now: UnixMs): Verdict {
+  #verdict(
+    tx: ReadTx,
+    found: { readonly service: NormalizedService; readonly view: UpdateView },
+    now: UnixMs,
+  ): Verdict {
     const { view } = found;
     const facts = {
       now,

@@ -87,7 +87,10 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
       );
     const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
     const useAfter = ({ after, extraTasks = 0, fallback }: SpecChange): number =>
-      after === undefined ? 0 : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task })) + extraTasks * measure.perTask(after.task);
+      after === undefined
+        ? 0
+        : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task })) +
+          extraTasks * measure.perTask(after.task);
     if (changes.every((change) => isReduction(change) || useAfter(change) <= use(change.before))) continue;
     const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
     const others = sum([...currentUse(review, measure)].map(([name, amount]) => (changed.has(name) ? 0 : amount)));

@@ -86,7 +86,8 @@ function outcomeOf(info: {
   const { service, slots, sinceMs, isThere } = info;
   const { updateStatus: update } = service;
   if (isPaused(update)) {
-    if (update.canary > 0 && update.trafficCanary === undefined && !stoppedByFailures(update)) return { kind: "held", message: update.message };
+    if (update.canary > 0 && update.trafficCanary === undefined && !stoppedByFailures(update))
+      return { kind: "held", message: update.message };
     return {
       kind: "failed",
       reason: `service ${isRollback(update) ? "rollback" : "update"} paused: ${update.message}`,

@@ -1,0 +1,111 @@
+// Property test of traffic canaries under crashes, drains, scaling, leader changes and manual control: the new version's
+// share, the old version's capacity, single writers, and the final state.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isSwarmError } from "../../../../../proto/base/errors.ts";
+import { SteerUpdateRequest_Action as Action } from "../../../../../proto/gen/control.ts";
+import { NodeSpec_Availability, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
+import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
+import { isCompleted, isPaused } from "../../../../../proto/model/service/update-plan.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
+import { fc } from "../../../../support/fast-check.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { replicas, updating } from "../../../../support/update-cluster.ts";
+
+const OLD = "good:1";
+const KINDS = ["crash", "drain", "scale", "leader", "pause", "resume", "promote", "rollback", "serve", "run"] as const;
+
+const cases = fc.record({
+  count: fc.integer({ min: 1, max: 4 }),
+  release: fc.constantFrom("good:2", "bad:2", "missing:1"),
+  share: fc.constantFrom(0.05, 0.4),
+  isPerSlot: fc.boolean(),
+  order: fc.constantFrom(...Object.values(UpdateConfig_Order)),
+  steps: fc.array(fc.record({ kind: fc.constantFrom(...KINDS), n: fc.nat(5) }), { maxLength: 10 }),
+});
+
+async function perform(cluster: CanaryCluster, kind: (typeof KINDS)[number], n: number): Promise<unknown> {
+  const { client, fake, web } = cluster;
+  const steer = (action: Action): Promise<unknown> => client.steerUpdate({ ref: "web", action }, LOCAL);
+  switch (kind) {
+    case "crash": {
+      const task = fake.running(web.id).filter(({ spec }) => spec.container.image === OLD)[n % 2];
+      return task && fake.report(task, TaskState.FAILED);
+    }
+    case "drain":
+      return fake.setAvailability(n % 2 === 0 ? "n1" : "n2", NodeSpec_Availability.DRAIN);
+    case "scale":
+      return cluster.update([replicas(n + 1)]);
+    case "leader":
+      return fake.newLeader();
+    case "pause":
+      return steer(Action.PAUSE);
+    case "resume":
+      return steer(Action.RESUME);
+    case "promote":
+      return steer(Action.PROMOTE);
+    case "rollback":
+      if (pendingCanary(web.updateStatus) === undefined) return undefined;
+      return client.updateService({ id: web.id, version: web.meta.version, spec: undefined, rollbackTo: 0 }, LOCAL);
+    case "serve":
+      return cluster.serve(n * 3);
+    case "run":
+      for (let round = 0; round < n; round += 1) if (!fake.run()) fake.step();
+      return undefined;
+  }
+}
+
+function checkShare(cluster: CanaryCluster, share: number): void {
+  const shares = [...cluster.shares()];
+  const ofNew = shares.filter(([{ spec }]) => spec.container.image !== OLD);
+  if (ofNew.length === shares.length) return;
+  assert.ok(ofNew.reduce((sum, [, each]) => sum + each, 0) <= share + 1e-9, "the new version's share");
+}
+
+test("a traffic canary keeps to its share, keeps the baseline and single writers, and ends with one version", async () => {
+  await fc.assert(
+    fc.asyncProperty(cases, async ({ count, isPerSlot, order, release, share, steps }) => {
+      const cluster = new CanaryCluster();
+      const { fake } = cluster;
+      const storage = isPerSlot
+        ? [mounting({ source: "data-{{.Task.Slot}}" }), replicas(count + 1)]
+        : [updating({ order })];
+      await cluster.create(routed, replicas(count), ...storage);
+      const { id } = cluster.web;
+      await cluster.canary(release, { share });
+      let isPromoted = false;
+      const check = (): void => {
+        isPromoted ||= (cluster.web.updateStatus?.trafficCanary?.verdict ?? "") !== "";
+        if (!isPromoted) checkShare(cluster, share);
+      };
+      fake.afterRun = () => {
+        check();
+        const started = fake.tasksOf(id).filter(({ status }) => status.state === TaskState.RUNNING);
+        if (isPerSlot) assert.equal(new Set(started.map(({ slot }) => slot)).size, started.length, "one writer");
+        if (pendingCanary(cluster.web.updateStatus) === undefined) return;
+        const old = new Set(fake.wanted(id).flatMap(({ slot, spec }) => (spec.container.image === OLD ? slot : [])));
+        assert.ok(isPerSlot ? old.has(1) : old.size === fake.replicas(id), "the baseline's slots");
+      };
+      for (const { kind, n } of steps) {
+        // A drained node would keep its volumes' slots from being updated.
+        if (kind === "drain" && isPerSlot) continue;
+        await perform(cluster, kind, n).catch((error: unknown) => assert.ok(isSwarmError(error, "FailedPrecondition")));
+        check();
+      }
+      for (let round = 0; round < 12 && !isCompleted(cluster.web.updateStatus); round += 1) {
+        const { updateStatus: status } = cluster.web;
+        // A promoted release that cannot start fails like any other update.
+        if (isPromoted && release === "missing:1") return;
+        if (isPaused(status)) await perform(cluster, status.reason === "" ? "resume" : "rollback", 0);
+        cluster.serve(20);
+      }
+      cluster.serve(10);
+      assert.ok(isCompleted(cluster.web.updateStatus), cluster.web.updateStatus?.message);
+      assert.equal(cluster.images(), `${isPromoted ? release : OLD} `.repeat(fake.replicas(id)).trim());
+      if (isPerSlot) assert.equal(fake.running(id).at(-1)?.slot, fake.replicas(id), "no volume is left behind");
+    }),
+    { numRuns: 60 },
+  );
+});
