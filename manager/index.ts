@@ -9,6 +9,7 @@ export type {
   ManagerState,
   RestoreGroupRequest,
 } from "./types.ts";
+export type { AcmeHttp } from "./certificates/acme.ts";
 export type { PostWebhook } from "./alerts/sender.ts";
 export type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";

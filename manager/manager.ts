@@ -377,6 +377,7 @@ export class Manager implements GroupManager {
           ...deps,
           verifyImage: this.#options.verifyImage,
           alerts: this.alerts,
+          acmeHttp: this.#options.acmeHttp,
           advertiseAddr,
           redis,
           clock,

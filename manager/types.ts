@@ -13,6 +13,7 @@ import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/server.ts";
 import type { Alerts } from "./alerts/alerts.ts";
 import type { PostWebhook } from "./alerts/sender.ts";
+import type { AcmeHttp } from "./certificates/acme.ts";
 import type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./rpc/network.ts";
@@ -36,6 +37,8 @@ export interface GroupManagerOptions {
   readonly redis?: RecordSink | undefined;
   /** If unset, no alerts are sent. */
   readonly postWebhook?: PostWebhook | undefined;
+  /** If unset, ACME orders fail. */
+  readonly acmeHttp?: AcmeHttp | undefined;
   /** If unset, deployers cannot run images from registries. */
   readonly verifyImage?: VerifyImage | undefined;
   readonly clock: Clock;

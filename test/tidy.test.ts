@@ -124,7 +124,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "manager/control",
     files: /^manager\/control\//,
-    may: /^(manager\/(store|placement|routing|addresses|volumes)\/|proto\/)/,
+    may: /^(manager\/(certificates|store|placement|routing|addresses|volumes)\/|proto\/)/,
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   },
@@ -135,6 +135,13 @@ const LAYERS: readonly Layer[] = [
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   })),
+  {
+    name: "the ACME client",
+    files: /^manager\/certificates\/acme-client\.ts$/,
+    may: /^(manager\/(ca|certificates)\/|proto\/)/,
+    packages: /^acme-client$/,
+    forbidden: [CLOCK, RANDOM],
+  },
   {
     name: "manager/ca",
     files: /^manager\/ca\//,

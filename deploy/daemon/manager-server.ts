@@ -17,6 +17,8 @@ import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
 import { DashboardSwitch } from "./dashboard/dashboard-switch.ts";
+import type { Environment } from "../../agent/index.ts";
+import { acmeRequester } from "./acme-http.ts";
 import { webhookPoster } from "./post-webhook.ts";
 import { registryOptions } from "./registry-settings.ts";
 import type { RemoteApi } from "./remote/api.ts";
@@ -126,14 +128,14 @@ export function managerOptions(
   identity: () => NodeIdentity,
 ): GroupManagerOptions {
   const { addresses, clock, logger, random } = options;
+  const environment = async (): Promise<Environment> =>
+    (await registryOptions({ flags: options.options, environment: process.env }, logger)).environment;
   return {
     stateDir: options.options.stateDir,
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
-    postWebhook: webhookPoster(clock, async () => {
-      const { environment } = await registryOptions({ flags: options.options, environment: process.env }, logger);
-      return environment;
-    }),
+    postWebhook: webhookPoster(clock, environment),
+    acmeHttp: acmeRequester(clock, environment),
     redis: options.components.redis,
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,

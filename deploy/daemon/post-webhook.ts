@@ -5,32 +5,10 @@
 import { type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { unescape } from "node:querystring";
-import {
-  type Environment,
-  UNKNOWN_AUTHORITY,
-  httpAgent,
-  proxyFor,
-  retryAfter,
-  systemAuthorities,
-} from "../../agent/index.ts";
+import { type Environment, httpAgent, proxyFor, retryAfter, systemAuthorities } from "../../agent/index.ts";
 import type { PostWebhook } from "../../manager/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
-
-/** Timeout for an unresponsive proxy. That connection does not belong to a request yet. */
-const TUNNEL_MS = 20_000;
-const REASONS: Readonly<Record<string, string>> = {
-  ENOTFOUND: "no such host",
-  EAI_AGAIN: "temporary failure in name resolution",
-  ECONNREFUSED: "connection refused",
-  ECONNRESET: "connection reset",
-  EHOSTUNREACH: "no route to host",
-  ENETUNREACH: "network is unreachable",
-  EPROTO: "TLS handshake failed",
-  CERT_HAS_EXPIRED: "certificate has expired",
-  ERR_TLS_CERT_ALTNAME_INVALID: "certificate is not valid for this host",
-  ERR_PROXY_TUNNEL: "failed to open a tunnel",
-};
+import { TUNNEL_MS, requestFailure } from "./request-failure.ts";
 
 export function webhookPoster(clock: Clock, environment: () => Promise<Environment>): PostWebhook {
   return async ({ body, caPem, headers, url: href }, signal) => {
@@ -56,13 +34,7 @@ export function webhookPoster(clock: Clock, environment: () => Promise<Environme
       answer.destroy();
       return { status: answer.statusCode ?? 0, ...retryAfter(answer.headers["retry-after"], clock.now()) };
     } catch (error) {
-      throw new SwarmError("Unavailable", `${reasonOf(error)}${proxy === undefined ? "" : " (through the proxy)"}`);
+      throw requestFailure(error, { caFlag: "--webhook-ca", hasProxy: proxy !== undefined });
     }
   };
-}
-
-function reasonOf(error: unknown): string {
-  const code = error instanceof Error && "code" in error ? String(error.code) : "no response";
-  if (UNKNOWN_AUTHORITY.has(code)) return "certificate signed by unknown authority: specify the CA with --webhook-ca";
-  return REASONS[code] ?? `request failed: ${code}`;
 }

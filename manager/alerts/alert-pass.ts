@@ -57,6 +57,7 @@ export class AlertPass implements Pass {
   #markAll(view: ReadTx): void {
     for (const { id } of view.nodes.all()) this.#mark({ type: "node", id });
     for (const { id } of view.services.all()) this.#mark({ type: "service", id });
+    for (const { id } of view.certificates.all()) this.#mark({ type: "certificate", id });
     for (const { stack } of view.deployments.all()) this.#mark({ type: "stack", id: stack });
     for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
   }
@@ -80,6 +81,8 @@ export class AlertPass implements Pass {
     const wellSince = Math.min(now, this.#healthySince.get(key) ?? now);
     this.#wakes.delete(key);
     this.#healthySince.delete(key);
+    const nextAtMs = check.nextAtMs?.(tx, id, now);
+    if (nextAtMs !== undefined) this.#wakes.set(key, nextAtMs);
     if (finding === "undecided") return true;
     if (finding === "well") {
       if (stored === undefined || stored.resolved) return true;

@@ -27,6 +27,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "node-down": { firing: "is down", resolved: "is no longer down" },
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
+  certificate: { firing: "needs attention", resolved: "no longer needs attention" },
   "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
 

@@ -12,7 +12,8 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { normalizeHost } from "../../proto/model/users/endpoints.ts";
 import { USER_CA_NAME, USER_SERVER_NAME } from "../../proto/model/users/user.ts";
 import type { TlsIdentity } from "../../proto/rpc/tls.ts";
-import { CURVE, type CaSources, SIGNATURE, createRoot, serial } from "./authority.ts";
+import { CURVE, type CaSources, createRoot } from "./authority.ts";
+import { signLeaf } from "./leaf.ts";
 
 type Root = Pick<UserCa, "certPem" | "keyPem">;
 
@@ -52,7 +53,7 @@ export class UserAuthority {
     root: Root,
     user: { readonly name: string; readonly publicKey: Uint8Array; readonly expiresAtMs: number },
   ): Promise<string> {
-    return this.#sign(root, {
+    return signLeaf(this.#sources.random, root, {
       name: user.name,
       publicKey: new x509.PublicKey(new Uint8Array(user.publicKey)),
       // Certificates count whole seconds. The stored expiry decides.
@@ -74,7 +75,7 @@ export class UserAuthority {
       lifetimeMs === undefined
         ? new x509.X509Certificate(root.certPem)
         : { notBefore: new Date(nowMs - DEFAULTS.certBackdateMs), notAfter: new Date(nowMs + lifetimeMs) };
-    const certPem = await this.#sign(root, {
+    const certPem = await signLeaf(this.#sources.random, root, {
       name: USER_SERVER_NAME,
       publicKey: await x509.PublicKey.create(keys.publicKey, webcrypto),
       notAfter,
@@ -86,41 +87,5 @@ export class UserAuthority {
     });
     const key = await webcrypto.subtle.exportKey("pkcs8", keys.privateKey);
     return { certPem, keyPem: x509.PemConverter.encode(key, "PRIVATE KEY"), caPem: root.certPem };
-  }
-
-  async #sign(
-    root: Root,
-    subject: {
-      readonly name: string;
-      readonly publicKey: x509.PublicKey;
-      readonly notBefore: Date;
-      readonly notAfter: Date;
-      readonly extensions: readonly x509.Extension[];
-    },
-  ): Promise<string> {
-    const { extensions, name, notAfter, notBefore, publicKey } = subject;
-    const issuer = new x509.X509Certificate(root.certPem);
-    const der = x509.PemConverter.decodeFirst(root.keyPem);
-    const certificate = await x509.X509CertificateGenerator.create(
-      {
-        serialNumber: serial(this.#sources.random),
-        subject: [{ CN: [name] }],
-        issuer: issuer.subjectName,
-        notBefore,
-        notAfter,
-        publicKey,
-        signingKey: await webcrypto.subtle.importKey("pkcs8", der, CURVE, false, ["sign"]),
-        signingAlgorithm: SIGNATURE,
-        extensions: [
-          new x509.BasicConstraintsExtension(false, undefined, true),
-          new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-          ...extensions,
-          await x509.SubjectKeyIdentifierExtension.create(publicKey, false, webcrypto),
-          await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey, false, webcrypto),
-        ],
-      },
-      webcrypto,
-    );
-    return certificate.toString("pem");
   }
 }

@@ -24,7 +24,7 @@ export type BundleProblem =
   | { readonly kind: "mismatch"; readonly reason: string; readonly certificates: readonly X509Certificate[] };
 
 /** Leaves room for the command in HAProxy's 16 KiB buffer. */
-export const BUNDLE_BYTES_MAX = 14 * 1_024;
+const BUNDLE_BYTES_MAX = 14 * 1_024;
 const BLOCKS_MAX = 20;
 const BLOCK = /-----BEGIN ([A-Z0-9 ]{1,40})-----((?:[^-]|-(?!-))*)-----END \1-----/g;
 
@@ -44,7 +44,7 @@ export function readBundle(input: { readonly chain: string; readonly key: string
   if (leaf === undefined)
     return { kind: "mismatch", reason: "the private key does not match the certificate", certificates };
   const chainPem = chainOf(leaf, certificates).join("");
-  const keyPem = key.export({ type: "pkcs8", format: "pem" });
+  const keyPem = key.export({ type: "pkcs8", format: "pem" }).toString();
   const reason = whyUnusable({ chainPem, keyPem });
   if (reason !== undefined) return { kind: "invalid", reason };
   const [notBeforeMs, expiresAtMs] = [leaf.validFromDate.getTime(), leaf.validToDate.getTime()];
@@ -58,13 +58,8 @@ export function covers(certificate: X509Certificate, host: string): boolean {
   return certificate.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
 }
 
-/** Windows tools write UTF-16 with a byte order mark. */
-export function pemText(data: Uint8Array): string {
-  return Buffer.from(data).toString(data[0] === 0xff && data[1] === 0xfe ? "utf16le" : "latin1");
-}
-
 /** Returns the problem if there is no certificate or a damaged one. */
-export function readCertificates(text: string): readonly X509Certificate[] | string {
+function readCertificates(text: string): readonly X509Certificate[] | string {
   const blocks = blocksOf(text).filter(({ label }) => label === "CERTIFICATE");
   if (blocks.length === 0) return 'there is no "BEGIN CERTIFICATE" block; convert DER or PKCS #12 files to PEM';
   if (blocks.length > BLOCKS_MAX) return `there are more than ${BLOCKS_MAX} certificates; include only the chain`;

@@ -2,11 +2,12 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { invalid } from "../../proto/base/errors.ts";
+import { asUtf8 } from "../../proto/base/text-file.ts";
 import { type RouteConfig, RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
 import { versionId } from "../../proto/model/secrets/files.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { type Bundle, type BundleProblem, covers, pemText, readBundle } from "./bundle.ts";
+import { type Bundle, type BundleProblem, covers, readBundle } from "./bundle.ts";
 
 export type SecretView = Pick<ReadTx, "secrets" | "fileVersions">;
 type OwnRoute = Pick<RouteConfig, "certSecret" | "keySecret" | "hosts" | "path">;
@@ -56,7 +57,7 @@ export function readOwn(view: SecretView, route: OwnRoute): Bundle | BundleProbl
     if (version.templateDriver !== "") return { kind: "invalid", reason: `secret ${name} is a template` };
     if (version.data.length === 0)
       return { kind: "invalid", reason: `secret ${name} was not in the backup: run \`tsswarm secret set ${name}\`` };
-    texts.push(pemText(version.data));
+    texts.push(asUtf8(Buffer.from(version.data)).toString());
   }
   const [chain = "", key = chain] = texts;
   const found = readBundle({ chain, key });

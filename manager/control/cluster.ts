@@ -7,6 +7,7 @@ import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
+import { storedAcme } from "../../proto/model/routes/acme.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import { unlessDefault } from "../../proto/model/task/log-driver.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
@@ -14,6 +15,7 @@ import type { CallContext } from "../../proto/rpc/caller.ts";
 import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { storeEabKey } from "./certificates.ts";
 import { redactFor } from "./redact.ts";
 import { fieldError } from "./validate/fields.ts";
 import { checkNewPools } from "./validate/pools.ts";
@@ -49,6 +51,7 @@ export async function updateCluster(
         ...(rotateManagerToken ? (["manager"] as const) : []),
       ]),
     });
+    storeEabKey(tx, { before: cluster.spec.acme, after: theCluster(tx).spec.acme }, request.acmeEabKey);
     for (const token of tx.joinTokens.all())
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));
@@ -71,6 +74,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
     networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
     defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),
     router: storedRouter(after.router ?? before.router),
+    acme: storedAcme(after.acme ?? before.acme),
     addressPools,
   };
 }

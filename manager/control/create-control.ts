@@ -43,6 +43,7 @@ import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
+import { getRouteCa, retryCertificate } from "./certificates.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
 
@@ -125,6 +126,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     steerUpdate: (request) => steerUpdate(deps, request),
     listRevisions: paged((request) => listRevisions(store.view(), request)),
     listRoutes: paged((request) => listRoutes(deps, request)),
+    getRouteCa: asHandler(() => getRouteCa(store.view())),
+    retryCertificate: (request) => retryCertificate(store, request),
 
     deployStack: (requests, context) => deployStack(deps, requests, context),
     removeStack: (request, context) => removeStack(deps, request, context),

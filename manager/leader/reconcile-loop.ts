@@ -12,6 +12,7 @@ import { DurationHistogram, type MetricFamily, counter } from "../../proto/model
 import { AnnouncePass } from "../alerts/announce.ts";
 import { AlertPass } from "../alerts/alert-pass.ts";
 import { AllocatePass } from "../allocator/allocate.ts";
+import { CertificatePass } from "../certificates/pass.ts";
 import { whyNoRollback } from "../control/services/rollback-checks.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { FileRollPass } from "../secrets/roll.ts";
@@ -78,6 +79,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new PruneJoinTokensPass(),
     new ReapPass(),
     new FileSweepPass(),
+    new CertificatePass(newTaskId),
     new AlertPass(newTaskId),
     new AnnouncePass(newTaskId),
   ];

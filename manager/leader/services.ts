@@ -15,6 +15,9 @@ import type { Alerts } from "../alerts/alerts.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
+import type { AcmeHttp } from "../certificates/acme.ts";
+import { CertificateIssuer } from "../certificates/issuer.ts";
+import { outside } from "../certificates/outside.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../control/create-control.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
@@ -47,6 +50,7 @@ export interface LeaderServicesOptions {
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly alerts?: Alerts | undefined;
+  readonly acmeHttp?: AcmeHttp | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
   readonly clock: Clock;
   readonly random: Random;
@@ -158,6 +162,11 @@ export class LeaderServices {
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
+    const issuer = new CertificateIssuer({
+      ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },
+      ...outside(clock, this.#options.acmeHttp),
+    });
+    group.spawn((stop) => issuer.run(stop));
     const { redis, history } = this.#options;
     if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));

@@ -8,6 +8,7 @@ import type { LeaderServices } from "../leader/services.ts";
 import { managerMembers } from "../membership/member-info.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { certificateFamilies } from "../certificates/health.ts";
 import { nodeFamily, serviceFamilies } from "./cluster.ts";
 
 interface MetricsDeps {
@@ -36,6 +37,7 @@ export async function managerMetrics(deps: MetricsDeps, signal: AbortSignal): Pr
     memberFamily(managerMembers(log.members())),
     ...leading.metrics(),
     nodeFamily(view),
+    ...certificateFamilies(view),
     ...(await serviceFamilies(view, clock, signal)),
   ];
 }

@@ -44,6 +44,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getService",
   "listRevisions",
   "listRoutes",
+  "getRouteCa",
   "listTasks",
   "getTask",
   "listRegistryLogins",

@@ -23,9 +23,8 @@ export function savedTables(tables: Tables, saving: SaveMode): Iterable<Uint8Arr
 
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
   if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
-  if (kind === "issuer") return rows.issuer.all().map((issuer) => ({ ...issuer, key: "" }));
-  // A restored cluster obtains them again.
-  if (kind === "certificate") return [];
+  // A restored cluster obtains new ones.
+  if (kind === "certificate" || kind === "issuer") return [];
   if (kind !== "fileVersion") return rows[kind].all();
   // Keep the content only of versions that are known to belong to a config.
   return rows.fileVersion

@@ -20,11 +20,12 @@ const WATCHES_MAX = 32;
 /** Exits with 1 if a service fails to converge, but still waits for the others. */
 export async function setFile(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
   const { signal } = context;
-  const { file, serviceIds, unchanged } = await (await context.control()).setFile(request, { signal });
+  const { file, serviceIds, unchanged, warnings } = await (await context.control()).setFile(request, { signal });
   const { current, id, spec } = normalizeFile(file);
   const { length } = serviceIds;
   const updates = length === 0 ? "" : `; updating ${length} service${length === 1 ? "" : "s"}`;
   print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
+  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
   if (length === 0) return;
   await untilInSpecs(context, { kind: request.kind, ref: id });
   if (options.detach === true) return;

@@ -9,6 +9,7 @@ import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
+import { addAcmeOff, changeAcme, readAcme } from "./acme.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
@@ -82,6 +83,7 @@ export function addSwarm(command: Command, context: Context): void {
     )
     .action(async (options: InitOptions) => {
       const webhooks = await readWebhooks(context, options);
+      const acme = await readAcme(context, options);
       const local = await context.local();
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
@@ -119,6 +121,7 @@ export function addSwarm(command: Command, context: Context): void {
       if (forceNewCluster && hasPoolFlags(options)) await changeSettings(context, poolFlagsOf(options));
       const routerFlags = routerFlagsOf(options);
       if (forceNewCluster && routerFlags !== undefined) await changeSettings(context, routerFlags);
+      await changeAcme(context, acme);
       await changeWebhooks(context, webhooks);
       if (forceNewCluster) await warnAfterForcedInit(context);
     });
@@ -153,7 +156,7 @@ export function addSwarm(command: Command, context: Context): void {
   addJoinToken(command, context);
   addTokenCommands(command, context);
 
-  const update = addSettings(command.command("update").description("Update the swarm"));
+  const update = addAcmeOff(addSettings(command.command("update").description("Update the swarm")));
   addRedisFlags(addPoolUpdateFlags(update))
     .option(
       "--task-history-bytes <bytes>",

@@ -8,6 +8,7 @@ import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
+import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -26,6 +27,7 @@ export function addSettings(command: Command): Command {
   });
   addDefaultLogFlags(command);
   addRouterFlags(command);
+  addAcmeFlags(command);
   return addWebhookFlags(addUnsupportedFlags(command, UNSUPPORTED_SETTINGS))
     .option(
       "--cert-expiry <duration>",
@@ -49,7 +51,7 @@ export function addSettings(command: Command): Command {
 }
 
 export interface SwarmUpdateOptions
-  extends RouterOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
+  extends RouterOptions, AcmeOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -93,6 +95,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   await checkDefaultLogFlags(context, options);
   await checkRouterFlags(context, options);
   const webhooks = await readWebhooks(context, options);
+  const acme = await readAcme(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
   const flags = Object.keys(options).map((key) => `--${key.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`);
@@ -102,9 +105,11 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
       await control.setRedis(redis, { signal });
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
-    const settings = flags.filter((flag) => !/^--(redis|webhook)/.test(flag));
+    const settings = flags.filter((flag) => !/^--(redis|webhook|acme)/.test(flag));
     if (settings.length > 0) await changeSettings(context, options);
     applied.push(...settings);
+    await changeAcme(context, acme);
+    applied.push(...flags.filter((flag) => flag.startsWith("--acme")));
     // Webhook changes print their own results.
     await changeWebhooks(context, webhooks);
   } catch (error) {

@@ -3,9 +3,11 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.ts";
+import type { AcmeConfig } from "../../../proto/gen/route-specs.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { effectivePools } from "../../../proto/model/network/pools.ts";
+import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
@@ -70,6 +72,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
     ["Dispatcher", [["Heartbeat Period", printDuration(settings.heartbeatPeriodMs)]]],
     ["CA Configuration", [["Expiry Duration", printDuration(settings.nodeCertExpiryMs)]]],
     ...routerSections(spec.router),
+    ...(spec.acme === undefined ? [] : [acmeSection(spec.acme)]),
   ];
 }
 
@@ -89,5 +92,20 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },
     CAConfig: { NodeCertExpiry: settings.nodeCertExpiryMs * NS_PER_MS },
     ...routerJson(spec.router),
+    ...(spec.acme !== undefined && { ACME: acmeJson(spec.acme) }),
   };
+}
+
+function acmeSection(acme: AcmeConfig): Section {
+  const rows: readonly (readonly [string, string])[] = [
+    ["Enabled", String(acme.agreeTos)],
+    ["Directory", directoryUrl(acme)],
+    ["Email", acme.email],
+    ["EAB Key ID", acme.eabKeyId],
+  ];
+  return ["ACME", rows.filter(([, value]) => value !== "")];
+}
+
+function acmeJson(acme: AcmeConfig): Record<string, unknown> {
+  return { Enabled: acme.agreeTos, Directory: directoryUrl(acme), Email: acme.email, EABKeyID: acme.eabKeyId };
 }

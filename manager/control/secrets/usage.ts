@@ -1,9 +1,12 @@
 // Finds the services that use a secret or config.
 
+import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
-import type { NormalizedService, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
+import { dashboardRoutes, usesSecret } from "../../certificates/own.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 
@@ -29,14 +32,20 @@ export function usersOf(view: ReadTx, fileId: string): readonly string[] {
   // An exited task that should be running is about to be restarted, with the same spec if a canary holds the update.
   const runsWith = ({ id }: NormalizedService): boolean =>
     view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && has(task.spec));
+  const secretName = view.secrets.get(fileId)?.spec.name;
+  const serves = (routes: readonly RouteConfig[]): boolean =>
+    secretName !== undefined && routes.some((route) => usesSecret(route, secretName));
+  const uses = (spec: NormalizedServiceSpec | undefined): boolean =>
+    spec !== undefined && (has(spec.task) || serves(routesOf(spec)));
   return view.services
     .all()
     .filter(({ pendingDelete }) => !pendingDelete)
     .flatMap((service) => {
       const { spec } = service;
-      if (has(spec.task)) return [spec.name];
-      const isLeaving = has(specStillNeeded(service)?.task) || runsWith(service);
+      if (uses(spec)) return [spec.name];
+      const isLeaving = uses(specStillNeeded(service)) || runsWith(service);
       return isLeaving ? [`${spec.name} ${UNTIL_UPDATED}`] : [];
     })
-    .sort(compareText);
+    .sort(compareText)
+    .concat(serves(dashboardRoutes(view)) ? ["the dashboard's route"] : []);
 }

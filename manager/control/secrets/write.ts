@@ -12,6 +12,7 @@ import type { StoredFile } from "../../../proto/gen/objects.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { checkRenewal } from "../../certificates/own.ts";
 import { authorOf } from "../author.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -67,12 +68,13 @@ export async function setFile(
     validateFile(noun, content);
     const unchanged = hasSameContent(tx, before, content);
     const file = unchanged ? before : addVersion(tx, noun, content);
+    const warnings = noun === "secret" && !unchanged ? checkRenewal(tx, file.spec.name, tx.atMs) : [];
     const serviceIds = servicesReferencing(tx, file.id)
       .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
       .map((service) => service.id);
     if (serviceIds.length > 0)
       tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, members()) });
-    return { id: file.id, unchanged, serviceIds };
+    return { id: file.id, unchanged, serviceIds, warnings };
   });
   return { ...outcome, file: findFile(store.view(), noun, id) };
 }

@@ -9,6 +9,7 @@ import {
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { checkAcme } from "../../../proto/model/routes/acme.ts";
 import { checkDefaultLog } from "./log.ts";
 import { checkPools } from "./pools.ts";
 import { checkRouter } from "./routes.ts";
@@ -46,6 +47,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
   checkDefaultLog({ path: "default_log", value: spec.defaultLog });
   checkRouter(spec.router);
+  if (spec.acme !== undefined) checkAcme(spec.acme);
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });

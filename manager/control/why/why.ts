@@ -20,6 +20,7 @@ import { notFound } from "../resolve.ts";
 import { findService } from "../services/services.ts";
 import { findTask } from "../tasks.ts";
 import { compareText } from "../text.ts";
+import { certificateNotes } from "./certificates.ts";
 import { startFirstAdvice, whyNotPlaced } from "./placement.ts";
 import { reasonFor } from "./reason.ts";
 
@@ -69,7 +70,8 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
       ...(isRefused ? startFirstAdvice(view, book, { task, remedies: placing.remedies }) : {}),
     };
   });
-  return { tasks, reason: found.service === undefined ? "" : reasonOf(found.service) };
+  const certificates = found.service === undefined ? [] : certificateNotes(view, found.service, now);
+  return { tasks, certificates, reason: found.service === undefined ? "" : reasonOf(found.service) };
 }
 
 interface Found {

@@ -1,6 +1,7 @@
 // What viewers and deployers get in the responses of the cluster API, now or from history.
 
 import { defined } from "../../../proto/base/assert.ts";
+import type { GetRouteCaResponse } from "../../../proto/gen/certificates.ts";
 import type * as Control from "../../../proto/gen/control.ts";
 import type { Figures, StatsMessage, Traffic, Usage } from "../../../proto/gen/figures.ts";
 import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
@@ -63,6 +64,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listRevisions: (reader) =>
     maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
   listRoutes: () => listedRoutes,
+  getRouteCa: () => maskOf<GetRouteCaResponse>()(["certPem"], {}),
   watchDeployment: (reader) =>
     maskOf<DeploymentProgress>()([], {
       steps: each(visible("deploymentStep", reader)),
@@ -109,7 +111,7 @@ function why(reader: Reader): Mask<Control.WhyResponse> {
       return shown.status.state < TaskState.ASSIGNED ? reason : reasonFor(view, shown, nowMs);
     },
   });
-  return maskOf<Control.WhyResponse>()([], {
+  return maskOf<Control.WhyResponse>()(["certificates"], {
     tasks: each(whyTask),
     reason: (reason, { tasks }) => {
       const service = view.services.get(tasks[0]?.task?.serviceId ?? "");

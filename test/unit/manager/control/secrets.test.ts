@@ -102,6 +102,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   steerUpdate: { ref: "service", action: SteerUpdateRequest_Action.PAUSE },
   listRevisions: { ref: "service" },
   listRoutes: { serviceIds: [] },
+  getRouteCa: {},
+  retryCertificate: { host: "shop.example.com" },
   deployStack: (async function* () {})(),
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },

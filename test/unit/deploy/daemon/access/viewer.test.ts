@@ -45,6 +45,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   getService: [WEB],
   listRevisions: [WEB],
   listRoutes: [{ serviceIds: [] }],
+  getRouteCa: [{}],
   watchDeployment: [{ stack: "shop", requestId: "" }],
   listTasks: [ALL],
   getTask: [{ ref: failed.id }],

@@ -1,0 +1,94 @@
+// Decides what to store for one host, given its routes. It copies users' certificates from secrets, and leaves the
+// other sources to issuer.ts.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { type Certificate, CertificateFailure } from "../../proto/gen/certificates.ts";
+import { RouteConfig_Tls as Tls } from "../../proto/gen/route-specs.ts";
+import type { ReadTx } from "../store/tx.ts";
+import type { Claim } from "./claims.ts";
+import { NO_ORDER, acmeOf, currentSettings } from "./origin.ts";
+import { ownOrigin, readOwn, whyNotCurrent } from "./own.ts";
+import { ACME_IS_OFF } from "./status.ts";
+
+export interface Desired {
+  /** Undefined if nothing should be stored. */
+  readonly certificate: Certificate | undefined;
+  /** When time alone changes the result. */
+  readonly wakeAtMs?: UnixMs;
+}
+
+const DAY_MS = 86_400_000;
+const UNUSED_MS_MAX = 90 * DAY_MS;
+const NO_CHAIN = {
+  ...{ chainPem: "", keyPem: "", origin: "", owner: "" },
+  ...{ issuedAtMs: 0, expiresAtMs: 0, renewAtMs: 0, renewalCheckAtMs: 0 },
+} satisfies Partial<Certificate>;
+
+/** `stored` has only its ID and host if nothing is stored yet. */
+export function desiredCertificate(view: ReadTx, stored: Certificate, claims: readonly Claim[], now: UnixMs): Desired {
+  const [claim] = claims;
+  if (claim === undefined) return unused(stored, now);
+  if (claim.source === Tls.NONE) {
+    // ACME was turned off. Browsers remember redirects, so HTTPS continues for as long as it can.
+    const isKept = stored.source === Tls.ACME && stored.unusedSinceMs === 0 && stored.owner === "";
+    if (!isKept || stored.expiresAtMs <= now) return unused(stored, now);
+    return { certificate: withoutAcme(stored), wakeAtMs: stored.expiresAtMs };
+  }
+  const { source } = claim;
+  const isSwitch = stored.source !== source;
+  const certificate: Certificate = {
+    ...stored,
+    ...(mayServe(stored, claims, now) ? {} : NO_CHAIN),
+    ...(isSwitch ? { ...NO_ORDER, failure: undefined } : {}),
+    source,
+    unusedSinceMs: 0,
+  };
+  if (source === Tls.SECRET) return fromSecrets(view, certificate, claim, now);
+  if (source === Tls.ACME && acmeOf(view) === undefined) return { certificate: withoutAcme(certificate) };
+  const isStale = certificate.failure?.settings !== currentSettings(view, source);
+  return { certificate: isStale ? { ...certificate, failure: undefined } : certificate };
+}
+
+/** Whether the stored chain may serve the host until its replacement exists. */
+function mayServe(stored: Certificate, claims: readonly Claim[], now: UnixMs): boolean {
+  // Invariant: a key from a secret is never served for a host that only other services have.
+  if (stored.owner !== "") return claims.some(({ owner }) => owner === stored.owner);
+  return stored.unusedSinceMs === 0 || (stored.source === claims[0]?.source && stored.expiresAtMs > now);
+}
+
+/** Keeps what a CA limits or would count against the host: the chain, the order and the backoff. */
+function unused(stored: Certificate, now: UnixMs): Desired {
+  const isWorthKeeping = stored.chainPem !== "" || stored.order !== undefined || (stored.failure?.retryAtMs ?? 0) > 0;
+  if (!isWorthKeeping || stored.owner !== "" || stored.source === Tls.SECRET) return { certificate: undefined };
+  const unusedSinceMs = stored.unusedSinceMs || now;
+  const wakeAtMs =
+    stored.chainPem === "" ? unusedSinceMs + DAY_MS : Math.min(stored.expiresAtMs, unusedSinceMs + UNUSED_MS_MAX);
+  return wakeAtMs <= now ? { certificate: undefined } : { certificate: { ...stored, unusedSinceMs }, wakeAtMs };
+}
+
+function withoutAcme(certificate: Certificate): Certificate {
+  const failure = CertificateFailure.create({ message: ACME_IS_OFF, count: 1, settings: "off" });
+  return { ...certificate, ...NO_ORDER, failure };
+}
+
+function fromSecrets(view: ReadTx, certificate: Certificate, { owner, route }: Claim, now: UnixMs): Desired {
+  const origin = ownOrigin(view, route);
+  if (certificate.origin === origin) return { certificate: { ...certificate, owner, failure: undefined } };
+  const failed = (message: string, retryAtMs = 0): Desired => ({
+    certificate: {
+      ...certificate,
+      failure: CertificateFailure.create({ message, count: 1, retryAtMs, settings: origin }),
+    },
+    ...(retryAtMs === 0 ? {} : { wakeAtMs: retryAtMs }),
+  });
+  const { failure } = certificate;
+  if (failure?.settings === origin && failure.retryAtMs === 0) return { certificate };
+  const found = readOwn(view, { ...route, hosts: [certificate.host] });
+  if (found.kind !== "bundle") return failed(found.reason);
+  const { chainPem, expiresAtMs, keyPem, notBeforeMs } = found;
+  const reason = whyNotCurrent(found, now);
+  if (reason !== undefined)
+    return failed(`in secret ${route.certSecret}, ${reason}`, notBeforeMs > now ? notBeforeMs : 0);
+  const chain = { ...NO_CHAIN, chainPem, keyPem, origin, owner, expiresAtMs, issuedAtMs: notBeforeMs };
+  return { certificate: { ...certificate, ...chain, failure: undefined } };
+}

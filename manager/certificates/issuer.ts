@@ -1,0 +1,168 @@
+// The leader's loop that obtains and renews certificates from ACME and the internal CA. All progress and backoff are
+// stored, so the next leader continues where this one stopped. Without certificates, it has no timer.
+
+import { AssertionError } from "../../proto/base/assert.ts";
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import type { Certificate } from "../../proto/gen/certificates.ts";
+import { RouteConfig_Tls as Tls } from "../../proto/gen/route-specs.ts";
+import { earlier } from "../pass.ts";
+import { Accounts } from "./account.ts";
+import { AcmeError, type OpenAcme } from "./acme.ts";
+import { issueInternal } from "./internal.ts";
+import { AttemptFailed, Job, Superseded } from "./job.ts";
+import { type OrderDeps, isFinal, runOrder } from "./order.ts";
+import { NO_ORDER, acmeOf, currentOrigin } from "./origin.ts";
+import { nextCheck, nextFailure, withinWindow } from "./schedule.ts";
+
+export interface IssuerOptions extends Omit<OrderDeps, "accounts"> {
+  readonly openAcme: OpenAcme;
+  readonly logger: Logger;
+}
+
+interface Work {
+  readonly certificate: Certificate;
+  readonly action: "issue" | "check";
+  readonly atMs: UnixMs;
+}
+
+/** Per source, so that a slow CA does not delay the internal one. */
+const JOBS_MAX = 4;
+/** Notices a jump of the wall clock, and keeps timers from overflowing. */
+const IDLE_MAX_MS = 600_000;
+/** A rate limit may be the account's, so no other host starts for up to this long. */
+const PAUSE_MAX_MS = 60_000;
+const STORE_RETRY_MS = 5_000;
+const MESSAGE_LENGTH_MAX = 600;
+const ADVICE: Readonly<Record<string, string>> = {
+  externalAccountRequired: "run `tsswarm swarm update --acme-eab-kid ID --acme-eab-key-file FILE`",
+  invalidContact: "run `tsswarm swarm update --acme-email ADDRESS`",
+  rejectedIdentifier: "for a private name, add tls=internal or tls=none to the route",
+};
+
+export class CertificateIssuer {
+  readonly #deps: IssuerOptions & OrderDeps;
+  readonly #wake = new Notifier();
+  /** The source of each certificate that has a job, by ID. */
+  readonly #busy = new Map<string, Tls>();
+  #pausedUntilMs = 0;
+
+  constructor(options: IssuerOptions) {
+    this.#deps = { ...options, accounts: new Accounts(options) };
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#deps;
+    const group = new Group(signal);
+    const unsubscribe = store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => kind === "certificate" || kind === "cluster")) this.#wake.raise();
+    });
+    group.spawn(async (stop) => {
+      for (;;) {
+        const next = this.#startDue(group);
+        const waitMs = next === null ? undefined : Math.min(IDLE_MAX_MS, next - clock.now());
+        const cancel = waitMs === undefined ? undefined : clock.after(waitMs, () => this.#wake.raise());
+        await this.#wake.wait(stop).finally(cancel);
+      }
+    });
+    await group.join().finally(unsubscribe);
+  }
+
+  /** Returns when more work is due. */
+  #startDue(group: Group): UnixMs | null {
+    const now = this.#deps.clock.now();
+    const work = this.#work();
+    const due = work.filter(({ atMs }) => atMs <= now).sort((a, b) => a.atMs - b.atMs);
+    for (const { action, certificate } of due) {
+      const { id, source } = certificate;
+      if ([...this.#busy.values()].filter((each) => each === source).length >= JOBS_MAX) continue;
+      this.#busy.set(id, source);
+      group.spawn(async (stop) => {
+        await this.#attempt(new Job(this.#deps, certificate, stop), action);
+        this.#busy.delete(id);
+        this.#wake.raise();
+      });
+    }
+    return earlier(work.map(({ atMs }) => (atMs > now ? atMs : null)));
+  }
+
+  #work(): readonly Work[] {
+    const view = this.#deps.store.view();
+    if (view.certificates.count() === 0) return [];
+    const sources = acmeOf(view) === undefined ? [Tls.INTERNAL] : [Tls.INTERNAL, Tls.ACME];
+    const origins = new Map<Tls, string>(sources.map((source) => [source, currentOrigin(view, source)]));
+    return view.certificates.all().flatMap((certificate): Work | readonly [] => {
+      const { failure, id, order, origin, renewAtMs, renewalCheckAtMs, source, unusedSinceMs } = certificate;
+      // The pass removes a failure that only a change of settings can end.
+      if (!origins.has(source) || unusedSinceMs > 0 || this.#busy.has(id) || failure?.retryAtMs === 0) return [];
+      const isCurrent = origin === origins.get(source);
+      const issueAtMs = failure?.retryAtMs ?? (isCurrent && order === undefined ? renewAtMs : 0);
+      const isCheck = isCurrent && renewalCheckAtMs > 0 && renewalCheckAtMs < Math.min(issueAtMs, renewAtMs);
+      const atMs = Math.max(isCheck ? renewalCheckAtMs : issueAtMs, source === Tls.ACME ? this.#pausedUntilMs : 0);
+      return { certificate, action: isCheck ? "check" : "issue", atMs };
+    });
+  }
+
+  async #attempt(job: Job, action: Work["action"]): Promise<void> {
+    const { clock, logger } = this.#deps;
+    try {
+      await (action === "check" ? this.#checkRenewal(job) : this.#issue(job));
+    } catch (error) {
+      if (error instanceof AssertionError || job.signal.aborted) throw error;
+      if (error instanceof Superseded) return;
+      logger.warn("failed to work on a certificate; retrying", { host: job.host, error: errorText(error) });
+      await clock.sleep(STORE_RETRY_MS, job.signal);
+    }
+  }
+
+  async #issue(job: Job): Promise<void> {
+    try {
+      await (job.source === Tls.ACME ? runOrder(this.#deps, job) : issueInternal(this.#deps, job));
+      this.#deps.logger.info("obtained a certificate", { host: job.host });
+    } catch (error) {
+      if (!(error instanceof AcmeError || error instanceof AttemptFailed) || job.signal.aborted) throw error;
+      await this.#recordFailure(job, error);
+    }
+  }
+
+  async #recordFailure(job: Job, error: AcmeError | AttemptFailed): Promise<void> {
+    const { accounts, clock, logger, random } = this.#deps;
+    const { retryAfterMs = 0, status = 0, type = "" } = error instanceof AcmeError ? error : {};
+    const isLimited = type === "rateLimited" || status === 429;
+    const isForgotten = type === "accountDoesNotExist";
+    const isRejected = isLimited || (isFinal(error) && !isForgotten);
+    const kind = error instanceof AttemptFailed ? error.kind : isRejected ? "rejected" : "transient";
+    const endsOrder = isForgotten || (error instanceof AttemptFailed && error.endsOrder);
+    const reason = sanitizeLine(error.message).slice(0, MESSAGE_LENGTH_MAX).toWellFormed();
+    const message = Object.hasOwn(ADVICE, type) ? `${reason}; ${ADVICE[type]}` : reason;
+    const time = { now: clock.now(), draw: random.float() };
+    job.current();
+    if (isLimited) this.#pausedUntilMs = time.now + Math.min(PAUSE_MAX_MS, retryAfterMs);
+    if (isForgotten) await accounts.forget();
+    await job.commit(({ failure }) => ({
+      ...(endsOrder ? NO_ORDER : {}),
+      failure: { ...nextFailure(failure, { kind, retryAfterMs }, time), message, settings: job.settings },
+    }));
+    logger.warn("failed to obtain a certificate", { host: job.host, error: message });
+  }
+
+  async #checkRenewal(job: Job): Promise<void> {
+    const { accounts, clock, logger, random } = this.#deps;
+    try {
+      const { session } = await accounts.open(job);
+      const window = await session.renewalWindow(job.current().chainPem);
+      const time = { now: clock.now(), draw: random.float() };
+      await job.commit((stored) => (window ? withinWindow(stored, window, time) : { renewalCheckAtMs: 0 }));
+    } catch (error) {
+      if (!(error instanceof AcmeError || error instanceof AttemptFailed) || job.signal.aborted) throw error;
+      // The certificate is still renewed at its stored time.
+      logger.warn("failed to read renewal information", { host: job.host, error: sanitizeLine(error.message) });
+      const retryAfterMs = error instanceof AcmeError ? error.retryAfterMs : 0;
+      await job.commit(() => ({ renewalCheckAtMs: nextCheck(clock.now(), retryAfterMs) }));
+    }
+  }
+}

@@ -1,0 +1,123 @@
+// Takes one host's ACME order from whatever state it is in to a stored certificate.
+// Invariant: an order is finalized only with the key that was committed together with its URL, and is dropped only once
+// it cannot succeed. A CA issues one certificate per order, so a new leader resumes and never obtains a second one.
+
+import type { CertificateOrder } from "../../proto/gen/certificates.ts";
+import { newKeyPem } from "../ca/route-authority.ts";
+import type { RouterReports } from "../routing/reports.ts";
+import type { Accounts, OpenAccount } from "./account.ts";
+import { AcmeError, type AcmeOrder, type AcmeSession } from "./acme.ts";
+import { covers, readBundle } from "./bundle.ts";
+import { type DnsDeps, checkDns, validationAdvice } from "./dns-check.ts";
+import { AttemptFailed, type Job, Superseded } from "./job.ts";
+import { NO_ORDER, currentOrigin } from "./origin.ts";
+
+export interface OrderDeps extends DnsDeps {
+  readonly accounts: Accounts;
+  readonly routers: Pick<RouterReports, "routerIds" | "untilCertificateServed">;
+}
+
+const POLL_MS = { first: 250, max: 10_000, retryAfterMax: 60_000 };
+/** After this long, other hosts get their turn, and a later attempt resumes the order. */
+const ATTEMPT_MS = 120_000;
+/** Attempts that wait for every router. Later ones go ahead if any serves the challenge. */
+const PATIENT_ATTEMPTS = 2;
+
+export async function runOrder(deps: OrderDeps, job: Job): Promise<void> {
+  const { clock } = deps;
+  if (job.current().order === undefined) await checkDns(deps, job, job.current());
+  const account = await deps.accounts.open(job);
+  const { session } = account;
+  const stored = job.current().order;
+  const { keyPem, ...begun } =
+    stored?.issuerId === account.issuerId ? await resume(session, stored) : await begin(deps, job, account);
+  let { order } = begun;
+  let isAnswered = false;
+  const untilMs = clock.monotonicMs() + ATTEMPT_MS;
+  for (let polls = 0; order.status !== "valid"; polls += 1) {
+    if (job.current().unusedSinceMs > 0) throw new Superseded();
+    if (!["pending", "ready", "processing"].includes(order.status)) throw await whyInvalid(deps, job, session, order);
+    if (order.status === "ready") order = await session.finalize(order, { host: job.host, keyPem });
+    else if (order.status === "pending" && !isAnswered) {
+      await answerChallenge(deps, job, session, order);
+      isAnswered = true;
+    }
+    if (order.status === "valid") break;
+    if (clock.monotonicMs() > untilMs || order.retryAfterMs > POLL_MS.retryAfterMax)
+      throw new AcmeError("the CA has not finished the order yet", { retryAfterMs: order.retryAfterMs });
+    await clock.sleep(Math.max(order.retryAfterMs, Math.min(POLL_MS.max, POLL_MS.first * 2 ** polls)), job.signal);
+    order = await session.getOrder(order.url);
+  }
+  await storeChain(deps, job, { chain: await session.download(order), key: keyPem });
+}
+
+interface Begun {
+  readonly order: AcmeOrder;
+  readonly keyPem: string;
+}
+
+async function begin({ store }: OrderDeps, job: Job, { issuerId, session }: OpenAccount): Promise<Begun> {
+  const { chainPem, host, origin } = job.current();
+  const replacesPem = origin === currentOrigin(store.view(), job.source) ? chainPem : undefined;
+  const order = await session.createOrder({ host, replacesPem }).catch((error: unknown) => {
+    // An order that a former leader did not commit may have claimed the replacement, or the account is new.
+    if (replacesPem === undefined || !isFinal(error)) throw error;
+    return session.createOrder({ host });
+  });
+  const keyPem = newKeyPem();
+  await job.commit(() => ({ ...NO_ORDER, order: { issuerId, url: order.url, keyPem } }));
+  return { order, keyPem };
+}
+
+async function resume(session: AcmeSession, { keyPem, url }: CertificateOrder): Promise<Begun> {
+  try {
+    return { order: await session.getOrder(url), keyPem };
+  } catch (error) {
+    if (!isFinal(error) || error.type === "accountDoesNotExist") throw error;
+    throw new AttemptFailed(error.message, { kind: "transient", endsOrder: true });
+  }
+}
+
+/** Whether the CA would reject the same request again. */
+export function isFinal(error: unknown): error is AcmeError {
+  if (!(error instanceof AcmeError) || ["badNonce", "rateLimited", "orderNotReady"].includes(error.type)) return false;
+  return error.status >= 400 && error.status < 500 && ![408, 429].includes(error.status);
+}
+
+async function answerChallenge(deps: OrderDeps, job: Job, session: AcmeSession, order: AcmeOrder): Promise<void> {
+  const challenge = await session.getChallenge(order);
+  if (challenge.status !== "pending") return;
+  const { response: challengeResponse, token: challengeToken } = challenge;
+  if (job.current().challengeToken !== challengeToken) await job.commit(() => ({ challengeToken, challengeResponse }));
+  const behind = await deps.routers.untilCertificateServed(job.id, job.signal);
+  const { failure, unusedSinceMs } = job.current();
+  if (unusedSinceMs > 0) throw new Superseded();
+  const isServed = deps.routers.routerIds().some((id) => !behind.includes(id));
+  if (!isServed || (behind.length > 0 && (failure?.count ?? 0) < PATIENT_ATTEMPTS)) {
+    const who = isServed ? "not every router serves" : "no router serves";
+    throw new AttemptFailed(`${who} the CA's challenge: see \`tsswarm route ls\``, { kind: "transient" });
+  }
+  await session.validate(challenge);
+}
+
+async function whyInvalid(deps: OrderDeps, job: Job, session: AcmeSession, order: AcmeOrder): Promise<AttemptFailed> {
+  const challenge = await session.getChallenge(order).catch((error: unknown) => {
+    // The order has ended either way, and this only adds a reason.
+    if (!(error instanceof AcmeError)) throw error;
+  });
+  const message =
+    challenge?.problem === undefined
+      ? `the CA ended the order: ${order.problem?.detail ?? "it has expired or was canceled"}`
+      : `${await validationAdvice(deps, job)}; the CA reports: ${challenge.problem.detail}`;
+  return new AttemptFailed(message, { kind: "rejected", endsOrder: true });
+}
+
+async function storeChain({ clock }: OrderDeps, job: Job, pem: Parameters<typeof readBundle>[0]): Promise<void> {
+  const bundle = readBundle(pem);
+  const unusable = (reason: string, endsOrder: boolean): AttemptFailed =>
+    new AttemptFailed(`the CA's certificate cannot be used: ${reason}`, { kind: "rejected", endsOrder });
+  if (bundle.kind !== "bundle") throw unusable(bundle.reason, bundle.kind === "mismatch");
+  if (!covers(bundle.leaf, job.host)) throw unusable(`it does not cover ${job.host}`, true);
+  if (bundle.expiresAtMs <= clock.now()) throw unusable("it has expired; check the leader's clock", true);
+  await job.commitChain(bundle, { checksRenewal: true });
+}

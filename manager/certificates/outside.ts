@@ -1,0 +1,25 @@
+// The issuer's access to CAs and DNS. The ACME library is loaded when the first order needs it.
+
+import { lookup } from "node:dns/promises";
+import type { Clock } from "../../proto/base/clock.ts";
+import { AcmeError, type AcmeHttp } from "./acme.ts";
+import type { IssuerOptions } from "./issuer.ts";
+
+export function outside(clock: Clock, http: AcmeHttp | undefined): Pick<IssuerOptions, "openAcme" | "lookup"> {
+  return {
+    openAcme: async (account, signal) => {
+      if (http === undefined) throw new AcmeError("this manager cannot send requests to a CA");
+      const { AcmeClient } = await import("./acme-client.ts");
+      return new AcmeClient({ clock, http }, account, signal);
+    },
+    lookup: async (host) => {
+      if (http === undefined) throw new AcmeError("this manager cannot resolve names");
+      try {
+        return (await lookup(host, { all: true })).map(({ address }) => address);
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code === "ENOTFOUND") return [];
+        throw error;
+      }
+    },
+  };
+}

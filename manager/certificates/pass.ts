@@ -1,0 +1,84 @@
+// The pass that keeps one Certificate for each host that needs one, and removes those that have long been unused.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { equalValues } from "../../proto/base/equal.ts";
+import { Certificate } from "../../proto/gen/certificates.ts";
+import { RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
+import { withMeta } from "../../proto/model/service/stack.ts";
+import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { Claims } from "./claims.ts";
+import { desiredCertificate } from "./desired.ts";
+import { DASHBOARD } from "./own.ts";
+
+const UNUSED_MAX = 1_000;
+/** The cost of reading a certificate from secrets, in visited objects. */
+const READ_COST = 100;
+
+export class CertificatePass implements Pass {
+  readonly name = "certificates";
+  readonly #newId: NewId;
+  readonly #claims = new Claims();
+  readonly #dirtyOwners = new Set<string>();
+  readonly #dirtyHosts = new Set<string>();
+  /** The hosts whose source is a secret. */
+  readonly #ownHosts = new Set<string>();
+  readonly #wakes = new Map<string, UnixMs>();
+  #mayHaveTooMany = false;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe(event: StoreEvent): void {
+    if (event.kind === "service") {
+      if ((event.object.spec.routes ?? event.old?.spec.routes) !== undefined) this.#dirtyOwners.add(event.object.id);
+    } else if (event.kind === "certificate") this.#dirtyHosts.add(event.object.host);
+    else if (event.kind === "secret") for (const host of this.#ownHosts) this.#dirtyHosts.add(host);
+    else if (event.kind === "cluster" || event.kind === "issuer") {
+      this.#dirtyOwners.add(DASHBOARD);
+      for (const host of this.#claims.hosts()) this.#dirtyHosts.add(host);
+    }
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    // The index must be complete before a host counts as unused.
+    for (const owner of this.#dirtyOwners)
+      for (const host of this.#claims.refresh(tx, owner)) this.#dirtyHosts.add(host);
+    this.#dirtyOwners.clear();
+    for (const [host, at] of this.#wakes) if (at <= now) this.#dirtyHosts.add(host);
+    const isDone = visit(tx, this.#dirtyHosts, (host) => this.#reconcile(tx, host, { now, limit }));
+    return isDone && this.#prune(tx, limit) ? earlier([...this.#wakes.values()]) : now;
+  }
+
+  #reconcile(tx: WriteTx, host: string, { limit, now }: { readonly now: UnixMs; readonly limit: number }): StepResult {
+    const [stored] = tx.certificates.byHost(host);
+    const claims = this.#claims.on(tx, host);
+    const { certificate, wakeAtMs } = desiredCertificate(tx, stored ?? Certificate.create({ host }), claims, now);
+    const isOwn = certificate?.source === RouteConfig_Tls.SECRET;
+    this.#ownHosts[isOwn ? "add" : "delete"](host);
+    if (wakeAtMs === undefined) this.#wakes.delete(host);
+    else this.#wakes.set(host, wakeAtMs);
+    if (certificate !== undefined && certificate.unusedSinceMs > 0) this.#mayHaveTooMany = true;
+    if (equalValues(certificate, stored)) return claims.length;
+    const id = stored?.id ?? this.#newId();
+    if (!tx.fits(limit, [{ ...certificate, id }])) return "full";
+    if (certificate === undefined) tx.certificates.remove(id);
+    else tx.certificates[stored === undefined ? "create" : "update"](withMeta({ ...certificate, id }));
+    return isOwn ? READ_COST : claims.length;
+  }
+
+  /** Removes the longest unused ones. Returns false if the transaction is full. */
+  #prune(tx: WriteTx, limit: number): boolean {
+    if (this.#mayHaveTooMany && tx.certificates.count() > UNUSED_MAX) {
+      const unused = tx.certificates.all().filter(({ unusedSinceMs }) => unusedSinceMs > 0);
+      for (const { id } of unused.sort((a, b) => b.unusedSinceMs - a.unusedSinceMs).slice(UNUSED_MAX)) {
+        if (!tx.fits(limit, [{ id }])) return false;
+        tx.certificates.remove(id);
+      }
+    }
+    this.#mayHaveTooMany = false;
+    return true;
+  }
+}
