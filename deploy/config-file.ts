@@ -8,6 +8,8 @@ export const DEFAULT_STATE_DIR = "/var/lib/tsswarm";
 export const DEFAULT_CONFIG_FILE = "/etc/tsswarm/daemon.json";
 /** Replaces the default file. An empty value means no file. */
 export const CONFIG_FILE_VARIABLE = "TSSWARM_CONFIG_FILE";
+/** Sets --haproxy. */
+export const HAPROXY_VARIABLE = "TSSWARMD_HAPROXY";
 const BYTES_MAX = 1_048_576;
 
 /** Docker's keys, by flag name, where the two differ. */
@@ -54,6 +56,13 @@ export function configuredStateDir(env: Readonly<Record<string, string | undefin
   const { settings } = readConfigFile(env[CONFIG_FILE_VARIABLE] ?? DEFAULT_CONFIG_FILE);
   const values = keysOfFlag("state-dir").map((key) => settings[key]);
   return values.find((value): value is string => typeof value === "string" && value !== "") ?? DEFAULT_STATE_DIR;
+}
+
+/** The HAProxy that is selected for a daemon that is started without flags. */
+export function configuredHaproxy(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const { settings } = readConfigFile(env[CONFIG_FILE_VARIABLE] ?? DEFAULT_CONFIG_FILE);
+  const values = [settings["haproxy"], env[HAPROXY_VARIABLE]];
+  return values.find((value): value is string => typeof value === "string" && value !== "");
 }
 
 function readText(path: string): string {

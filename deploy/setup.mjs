@@ -29,7 +29,7 @@ const HAPROXY_WRAPPER = "deploy/packaging/haproxy/wrapper.sh";
 const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
 /** A lab needs more than the daemon: it links nodes with iproute2 and partitions them with nft. */
 const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
-const TEST = [...RUN, "redis-tools", "git", "xz-utils"];
+const TEST = [...RUN, "redis-tools", "git", "openssl", "xz-utils"];
 /** What `npm run package -- --arch arm64` needs on amd64. */
 const CROSS = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"];
 const BROWSER = ["chromium", "fonts-liberation"];
@@ -246,7 +246,7 @@ async function unpackTools(name) {
   rmSync(draft, { recursive: true });
 }
 
-/** Unpacks the host's release of HAProxy with the libraries that the host lacks. agent/router/process/program.ts finds it. */
+/** Unpacks the host's release of HAProxy with the libraries that the host lacks. native/haproxy.ts finds it. */
 async function unpackHaproxy() {
   const dir = join(STAMPS, "haproxy");
   if (existsSync(dir)) return;
@@ -366,4 +366,5 @@ await complete(
 const isDevelopmentBuild = profile === "build" && isRoot && process.env.npm_lifecycle_event !== "prepare";
 if (!ROOTLESS.includes(profile) || isDevelopmentBuild) await complete(unpackHaproxy());
 for (const name of TOOLS[profile] ?? []) await complete(unpackTools(name));
+if (profile === "http") await complete(run(join(ROOT, NODE), ["deploy/packaging/haproxy/main.ts"]));
 if (profile in CONDA) fetchFromConda(CONDA[profile]);

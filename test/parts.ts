@@ -3,7 +3,10 @@
 
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { HAPROXY_VARIABLE } from "../deploy/config-file.ts";
+import { BUNDLED_HAPROXY } from "./http/support/programs.ts";
 import { UPGRADE_FROM, releasesNamed } from "./releases/releases.ts";
+import { cachePath } from "./support/setup-cache.ts";
 
 export const ROOT: string = fileURLToPath(new URL("..", import.meta.url));
 
@@ -70,6 +73,14 @@ function upgradeVariants(): readonly Variant[] {
     env: { [UPGRADE_FROM]: version },
     has: (file) => !file.includes("/from-") || file.includes(`/from-${version}/`),
   }));
+}
+
+/** Every file runs with the HAProxy of the host's Debian release, and again with the one that the packages bundle. */
+function haproxyVariants(): readonly Variant[] {
+  return [
+    { suffix: "", env: {}, has: () => true },
+    { suffix: "-bundled", env: { [HAPROXY_VARIABLE]: cachePath(BUNDLED_HAPROXY) }, has: () => true },
+  ];
 }
 
 export const PARTS: readonly Part[] = [
@@ -212,6 +223,7 @@ export const PARTS: readonly Part[] = [
     kind: "files",
     name: "http",
     patterns: ["test/http/**/*.test.ts"],
+    variants: haproxyVariants,
     flags: oneByOne(900_000),
     quick: NONE,
     onDemand: true,

@@ -5,7 +5,7 @@ import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
 import type { AgentComponents } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
-import { disableCoreDumps, sdNotify } from "../../native/index.ts";
+import { disableCoreDumps, sdNotify, findHaproxy } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SHUTDOWN_VARIABLE, saveDaemonArguments } from "../../proto/base/daemon-arguments.ts";
@@ -61,6 +61,9 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   if (!isShutdown) recordArguments(context, settings);
   const dashboard = isShutdown ? undefined : options.dashboard;
   if (dashboard?.files !== undefined) await readCertificate(dashboard.files);
+  // Only a warning, because the node's containers matter more than its routes.
+  if (!isShutdown && options.haproxyPath !== undefined)
+    await findHaproxy(options.haproxyPath, stopping.signal).catch((error: unknown) => logger.warn(errorText(error)));
   const api = isShutdown ? undefined : await openEngineApi(context);
   const metricsAddr = isShutdown ? undefined : options.metricsAddr;
   const metrics =

@@ -10,7 +10,13 @@ import type { AddressPool, GenericResource, Ulimit } from "../../proto/gen/specs
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
 import { checkUlimit, parseUlimit } from "../../proto/model/task/ulimit.ts";
-import { CONFIG_FILE_VARIABLE, DEFAULT_CONFIG_FILE, DEFAULT_STATE_DIR, readConfigFile } from "../config-file.ts";
+import {
+  CONFIG_FILE_VARIABLE,
+  DEFAULT_CONFIG_FILE,
+  DEFAULT_STATE_DIR,
+  HAPROXY_VARIABLE,
+  readConfigFile,
+} from "../config-file.ts";
 import { versionLine } from "../version.ts";
 import { applyConfigFile } from "./config-flags.ts";
 import { type DashboardOptions, addDashboardFlags, dashboardOptionsOf } from "./dashboard/options.ts";
@@ -120,7 +126,7 @@ export function daemonCommand(): Command {
     )
     .addOption(
       new Option("--haproxy <path>", "HAProxy binary that serves routes (default: the bundled one)").env(
-        "TSSWARMD_HAPROXY",
+        HAPROXY_VARIABLE,
       ),
     )
     .option("--ip-forward-no-drop", "Do not drop traffic between the host's networks when enabling IP forwarding")

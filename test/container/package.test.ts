@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
+import { checkPackagedHaproxy } from "../http/support/packaged-haproxy.ts";
 import { DASHBOARD_PACKAGES, checkServesPage } from "../support/packaged-dashboard.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
@@ -66,6 +67,13 @@ test("both packages have the dashboard's page, its server for managers, and its 
     const licenses = readFileSync(join(prefix, "lib/tsswarm/THIRD-PARTY-LICENSES"), "utf8");
     for (const name of DASHBOARD_PACKAGES) assert.ok(licenses.includes(`\n${name} `), name);
   }
+});
+
+test("both packages have an HAProxy that needs nothing from the host, and survives an upgrade", async (t) => {
+  const deb = join(folder, "deb-haproxy");
+  await must(["sh", "-c", 'dpkg-deb --extract "$0"/tsswarm_*.deb "$1"', folder, deb]);
+  for (const prefix of [join(archive.replace(/\.tar\.gz$/, ""), "files/usr/local"), join(deb, "usr")])
+    await checkPackagedHaproxy(t, prefix);
 });
 
 test("the archive can replace the Debian package, and a purge leaves the archive's files alone", async () => {

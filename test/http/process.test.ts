@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -10,7 +10,9 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WORKER_ID } from "../../agent/router/process/haproxy-process.ts";
 import type { HaproxyProcess } from "../../agent/router/types.ts";
+import { findHaproxy } from "../../native/index.ts";
 import { type ProcessFixture, occupyPort, processFixture } from "./support/process-fixture.ts";
+import { bundledHaproxyPath, hostHaproxyPath } from "./support/programs.ts";
 
 const { signal } = new AbortController();
 
@@ -93,6 +95,17 @@ test("a new daemon adopts HAProxy and reloads it, while an old worker finishes i
   assert.match(await adopted.master(`@!${before.worker} show info`, signal), /^Stopping: 1$/m);
   response.end("finished");
   assert.equal(await result, "finished");
+});
+
+test("thirty reloads each give a new worker, while other commands are sent", async (t) => {
+  const { haproxy, configure, fetch } = await started(t);
+  for (let round = 0; round < 30; round++) {
+    await configure(`round${round}`);
+    const loaded = haproxy.load(signal).then(() => true);
+    do assert.notEqual((await haproxy.workers(signal)).current, undefined);
+    while (!(await Promise.race([loaded, sleep(1, false)])));
+    assert.equal(await fetch(), `round${round}`);
+  }
 });
 
 test("a worker reaches a socket file in its root directory", async (t) => {
@@ -206,6 +219,32 @@ test("stop closes a request that outlasts the grace period", async (t) => {
   await fixture.haproxy.stop(signal);
   assert.deepEqual([worker, master].filter(isAlive), []);
   assert.equal(await result, "failed");
+});
+
+test("a reload switches to another binary, in both directions", async (t) => {
+  const { reopen, fetch } = await started(t, { haproxyPath: hostHaproxyPath() });
+  const { master } = await pidsOf(reopen());
+  for (const haproxyPath of [bundledHaproxyPath(), hostHaproxyPath()]) {
+    const haproxy = reopen({ haproxyPath });
+    await haproxy.load(signal);
+    const pids = await pidsOf(haproxy);
+    const { version } = await findHaproxy(haproxyPath, signal);
+    assert.equal((await haproxy.master(`@!${pids.worker} show version`, signal)).trim(), version);
+    assert.deepEqual([pids.master, await fetch()], [master, "one"]);
+  }
+});
+
+test("HAProxy's output is stored in two files of limited size", async (t) => {
+  const { haproxy, configure, fetch } = await processFixture(t);
+  await configure("one", ["log stderr len 8000 format raw daemon", "log-format %HU"]);
+  await haproxy.load(signal);
+  for (let request = 0; request < 4_000; request++) await fetch(`/${"x".repeat(900)}`);
+  const logs = readdirSync(haproxy.directory).filter((name) => name.startsWith("stderr.log"));
+  assert.ok(logs.includes("stderr.log.1") && logs.length <= 2, logs.join(" "));
+  for (const name of logs)
+    assert.ok((statSync(join(haproxy.directory, name), { throwIfNoEntry: false })?.size ?? 0) <= 1.25 * 2 ** 20, name);
+  await configure("two", ["mistake"]);
+  await assert.rejects(haproxy.load(signal), /unknown keyword 'mistake'/);
 });
 
 test("a missing binary is named, with the fix", async (t) => {

@@ -1,8 +1,9 @@
 // Runs HAProxy in master-worker mode under a supervisor. All state is in one directory, so a new daemon adopts a running
 // HAProxy just by using it.
 
-import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
+import { chmod, mkdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
+import { findHaproxy } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -11,8 +12,8 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { HaproxyProcess } from "../types.ts";
 import { MASTER_SOCKET, type Processes, parseProcesses, sendToMaster } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
-import { findHaproxy } from "./program.ts";
-import { signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
+import { bindsOf, checkNewPorts } from "./ports.ts";
+import { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
 
 /** The workers' user and group. Neither Debian nor systemd assigns this ID, and it fits a 16-bit user namespace. */
 export const WORKER_ID = 65_523;
@@ -21,7 +22,8 @@ export const JAIL = "jail";
 
 /** A link to the binary. Restarts and reloads execute it, so they follow a change of --haproxy. */
 const PROGRAM = "./haproxy";
-const COMMAND = [PROGRAM, "-W", "-S", `unix@${MASTER_SOCKET},mode,600`, "-f", "haproxy.cfg"];
+const CONFIGURATION = "haproxy.cfg";
+const COMMAND = [PROGRAM, "-W", "-S", `unix@${MASTER_SOCKET},mode,600`, "-f", CONFIGURATION];
 const POLL_MS = 20;
 const COMMAND_MS_MAX = 30_000;
 const LOAD_MS_MAX = 120_000;
@@ -95,12 +97,16 @@ class SupervisedHaproxy implements HaproxyProcess {
     const { directory } = this;
     const program = await findHaproxy(this.#options.haproxyPath, signal);
     await prepareDirectory({ directory, program: program.path });
-    const messages = await followMessages(directory);
-    if (signalSupervisor(directory, "retry")) {
-      // Even a master that has only just restarted may have read the previous configuration.
-      await this.#reload(await this.#untilServing(messages, () => true, signal), signal);
+    if (await this.isRunning()) {
+      // A restart that is under way may have read the previous configuration, whether it fails or succeeds.
+      const running = await this.#untilRestarted(signal).catch((error: unknown) => {
+        if (isSwarmError(error, "FailedPrecondition")) return this.#untilRestarted(signal);
+        throw error;
+      });
+      await this.#reload(running, signal);
       return;
     }
+    const messages = await followMessages(directory);
     await startSupervisor(directory, COMMAND);
     try {
       await this.#untilServing(messages, () => true, signal);
@@ -111,10 +117,19 @@ class SupervisedHaproxy implements HaproxyProcess {
     this.#options.logger.info(`started HAProxy ${program.version} from ${program.path}`);
   }
 
-  async #reload(before: Processes, signal: AbortSignal): Promise<void> {
+  /** Returns at once if a worker is serving. */
+  async #untilRestarted(signal: AbortSignal): Promise<Processes> {
     const messages = await followMessages(this.directory);
-    // HAProxy 2.6 closes the connection without a response, so the list of processes tells the outcome.
-    await this.#tryMaster("reload", signal);
+    signalSupervisor(this.directory, "retry");
+    return this.#untilServing(messages, () => true, signal);
+  }
+
+  async #reload(before: Processes, signal: AbortSignal): Promise<void> {
+    if (before.current !== undefined)
+      await checkNewPorts(bindsOf(await readFile(join(this.directory, CONFIGURATION), "utf8")), before.current);
+    const messages = await followMessages(this.directory);
+    // The reload command reports no outcome in 2.6, and hangs when 3.0 is replaced by 2.6.
+    signalProcess(before.master, "SIGUSR2");
     const isLater = ({ master, reloads }: Processes): boolean => master !== before.master || reloads > before.reloads;
     const after = await this.#untilServing(messages, isLater, signal);
     if (after.current !== before.current) return;

@@ -32,10 +32,15 @@ export function supervisorPid(directory: string): number | undefined {
 /** Returns false if there is no supervisor. */
 export function signalSupervisor(directory: string, request: keyof typeof SIGNALS): boolean {
   const pid = supervisorPid(directory);
+  if (pid !== undefined && pid > 0) signalProcess(pid, SIGNALS[request]);
+  return pid !== undefined;
+}
+
+/** Does nothing if the process has just exited. */
+export function signalProcess(pid: number, name: NodeJS.Signals): void {
   try {
-    if (pid !== undefined && pid > 0) process.kill(pid, SIGNALS[request]);
+    process.kill(pid, name);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
-  return pid !== undefined;
 }

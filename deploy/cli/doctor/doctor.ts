@@ -4,10 +4,10 @@
 import { accessSync, constants, existsSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Command } from "commander";
-import { type KernelCheck, checkKernel } from "../../../native/index.ts";
+import { type KernelCheck, checkKernel, findHaproxy } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
-import { DEFAULT_STATE_DIR, configuredStateDir } from "../../config-file.ts";
+import { DEFAULT_STATE_DIR, configuredHaproxy, configuredStateDir } from "../../config-file.ts";
 import { isInstalled } from "../../../proto/base/installed.ts";
 import { type Context, print } from "../context.ts";
 import { checkIsolation } from "./isolation.ts";
@@ -33,6 +33,7 @@ export function addDoctor(command: Command, context: Context): void {
           hasDockerd: isInstalled("dockerd", context.env),
           clusterPort: storedClusterPort(stateDir),
         }),
+        await checkHaproxy(context),
         checkStateDir(stateDir),
         ...configured.failures,
       ];
@@ -53,6 +54,17 @@ function readStateDir({ env }: Context): { readonly stateDir: string; readonly f
     return { stateDir: configuredStateDir(env), failures: [] };
   } catch (error) {
     return { stateDir: DEFAULT_STATE_DIR, failures: [{ name: "daemon.json", ok: false, detail: errorText(error) }] };
+  }
+}
+
+async function checkHaproxy({ env, signal }: Context): Promise<KernelCheck> {
+  const check = { name: "haproxy", optional: true } as const;
+  try {
+    const { path, version } = await findHaproxy(configuredHaproxy(env), signal);
+    return { ...check, ok: true, detail: `version ${version} at ${path}` };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { ...check, ok: false, detail: `this node cannot serve routes: ${errorText(error)}` };
   }
 }
 

@@ -53,12 +53,15 @@ function licenseOf(from: DebianPackage, content: Content): LicenseNotice {
       "NotFound",
       `license file ${missing} is missing and must ship with the binaries: install the Debian package ${name} with its documentation`,
     );
-  const [source = "", version = ""] = sourceOf(from);
-  const where = `The source code is in the Debian source package ${source}, version ${version}: "apt-get source ${source}=${version}", or https://snapshot.debian.org/package/${source}/${version}/`;
   return {
     name: `${name} (Debian)`,
-    texts: [`${about}\n${where}`, ...paths.map((path) => readFileSync(path, "utf8").trim())],
+    texts: [`${about}\n${sourceLocation(from)}`, ...paths.map((path) => readFileSync(path, "utf8").trim())],
   };
+}
+
+export function sourceLocation(from: DebianPackage): string {
+  const [source = "", version = ""] = sourceOf(from);
+  return `The source code is in the Debian source package ${source}, version ${version}: "apt-get source ${source}=${version}", or https://snapshot.debian.org/package/${source}/${version}/`;
 }
 
 /** Returns the name and version of the source package. */

@@ -63,17 +63,26 @@ export interface DebianDownload {
 export function downloadDebianPackage({ name, architecture, path }: DebianDownload): void {
   download(path, (dir) => {
     const state = join(dir, "apt");
-    mkdirSync(join(state, "partial"), { recursive: true });
-    const settings = [
-      ...[`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`, "Acquire::Languages=none"],
-      ...[`Dir::State::Lists=${state}`, "Dir::State::status=/dev/null", `Dir::Cache=${state}`],
-      // apt's own user cannot enter the directory.
-      `APT::Sandbox::User=${userInfo().username}`,
-    ].flatMap((setting) => ["-o", setting]);
-    runTool("apt-get", ["-q", ...settings, "update"]);
-    runTool("apt-get", ["-q", ...settings, "download", name], dir);
+    const options = privateAptOptions({ architecture, state });
+    runTool("apt-get", [...options, "update"]);
+    runTool("apt-get", [...options, "download", name], dir);
     rmSync(state, { recursive: true });
   });
+}
+
+/** Creates the directory `state`, and returns options that make apt keep its lists there and see nothing as installed. */
+export function privateAptOptions({
+  architecture,
+  state,
+}: Readonly<Record<"architecture" | "state", string>>): readonly string[] {
+  mkdirSync(join(state, "partial"), { recursive: true });
+  const settings = [
+    ...[`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`, "Acquire::Languages=none"],
+    ...[`Dir::State::Lists=${state}`, "Dir::State::status=/dev/null", `Dir::Cache=${state}`],
+    // apt's own user cannot enter the directory.
+    `APT::Sandbox::User=${userInfo().username}`,
+  ];
+  return ["-q", ...settings.flatMap((setting) => ["-o", setting])];
 }
 
 /** Unless `path` exists, has `fetch` write one file to an empty directory, and moves that file to `path`. */

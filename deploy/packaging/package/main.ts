@@ -2,12 +2,14 @@
 // are reproducible. `--arch arm64` cross-builds them.
 
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { VERSION } from "../../version.ts";
+import { DEBIAN_VERSION_FILE } from "../demo-image/debian-licenses.ts";
+import { haproxyBundle } from "../haproxy/bundle.ts";
 import { ROOT, hostTarget } from "../target.ts";
 import { buildForArm64 } from "./cross.ts";
 import { writeDebianTree } from "./debian.ts";
@@ -54,6 +56,12 @@ async function buildFor(architecture: string, dir: string): Promise<Build> {
   throw new SwarmError("InvalidArgument", `invalid architecture "${architecture}": this host builds for ${known}`);
 }
 
+function withHaproxy(build: Build): Build {
+  if (existsSync(DEBIAN_VERSION_FILE)) return { ...build, haproxy: haproxyBundle(build.target.architecture) };
+  console.error("WARNING: these packages lack HAProxy, because bundling it needs a Debian host");
+  return build;
+}
+
 interface PackageOptions {
   readonly build: Build;
   readonly out: string;
@@ -90,7 +98,7 @@ const dir = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
 // File modes must not depend on the caller's umask.
 process.umask(0o022);
 try {
-  const made = { out, time: sourceDateEpoch(), build: await buildFor(values.arch, dir) };
+  const made = { out, time: sourceDateEpoch(), build: withHaproxy(await buildFor(values.arch, dir)) };
   mkdirSync(out, { recursive: true });
   console.log(makeArchive(dir, made));
   console.log(makeDebianPackage(join(dir, "debian"), writeDebianTree, made));

@@ -1,5 +1,5 @@
-// Writes the files that every package format installs: the contents of the npm package, Node, the systemd units and
-// shell completions. Only their paths differ between formats.
+// Writes the files that every package format installs: the contents of the npm package, Node, HAProxy, the systemd
+// units and shell completions. Only their paths differ between formats.
 
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -9,13 +9,15 @@ import { LICENSES_FILE_NAME, licensesOfPackage } from "./licenses.ts";
 
 /** The installation directory in the units in deploy/. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
-/** Source maps are only for debugging. The licenses file is rewritten below to include Node's. */
+/** Source maps are only for debugging. The licenses file is rewritten below to include Node's and HAProxy's. */
 const NOT_SHIPPED = new RegExp(`\\.map$|/${LICENSES_FILE_NAME}$`);
 
 export interface Build {
   readonly target: Target;
   /** The bundle for that target. */
   readonly dist: string;
+  /** The directory of the HAProxy bundle for that target. */
+  readonly haproxy?: string;
 }
 
 /** Absolute paths on the target host. */
@@ -28,7 +30,7 @@ export interface InstallPaths {
 }
 
 /** Writes the files under `root`, which represents the target's "/". */
-export function writeInstallTree(root: string, paths: InstallPaths, { target, dist }: Build): void {
+export function writeInstallTree(root: string, paths: InstallPaths, { target, dist, haproxy }: Build): void {
   const programs = join(root, paths.programs);
   const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
     readonly files: readonly string[];
@@ -44,6 +46,10 @@ export function writeInstallTree(root: string, paths: InstallPaths, { target, di
   copy(join(target.modules, node, "bin/node"), `node_modules/${node}/bin/node`);
   cpSync(join(import.meta.dirname, "may-remove.sh"), join(programs, "may-remove.sh"));
   const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), licensesOfPackage(join(target.modules, node))];
+  if (haproxy !== undefined) {
+    copy(haproxy, "haproxy");
+    terms.push(readFileSync(join(haproxy, LICENSES_FILE_NAME), "utf8"));
+  }
   writeFile(join(programs, LICENSES_FILE_NAME), terms.join("\n"));
   for (const name of ["tsswarm", "tsswarmd"]) {
     mkdirSync(join(root, paths.commands), { recursive: true });

@@ -19,7 +19,7 @@ export interface ProcessFixture {
   readonly port: number;
   /** Opens the same directory again, as a new daemon does. */
   readonly reopen: (options?: Partial<HaproxyProcessOptions>) => HaproxyProcess;
-  /** `lines` are added to the frontend. */
+  /** `lines` are added to the frontend, and may start further sections. */
   readonly configure: (body: string, lines?: readonly string[]) => Promise<void>;
   /** Requests a page on a new connection. */
   readonly fetch: (path?: string) => Promise<string>;

@@ -4,10 +4,11 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
-import { findInstalled } from "../../../proto/base/installed.ts";
+import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { findInstalled } from "../proto/base/installed.ts";
 
-const ROOT = join(import.meta.dirname, import.meta.url.endsWith(".ts") ? "../../.." : "..");
+/** The same from the sources and from the bundle. */
+const ROOT = join(import.meta.dirname, "..");
 /** Where the packages and deploy/setup.mjs put it. */
 const BUNDLED = ["haproxy/haproxy", "node_modules/.cache/tsswarm/haproxy/haproxy"];
 const FEATURES = ["OPENSSL", "LUA"];

@@ -1,0 +1,76 @@
+// Bundles Debian 13's HAProxy with its dynamic loader and libraries, so that it runs whichever C library the host has.
+
+import {
+  chmodSync,
+  copyFileSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { formatLicenses } from "../demo-image/debian-licenses.ts";
+import { runTool } from "../package/downloads.ts";
+import { LICENSES_FILE_NAME } from "../package/licenses.ts";
+import { ROOT } from "../target.ts";
+import { type UnpackedPackage, unpackWithLibraries } from "./debian-suite.ts";
+import { haproxyLicenses } from "./licenses.ts";
+
+/** An older bundle is built again, so that packages get Debian's security updates. */
+const AGE_MS_MAX = 24 * 3_600_000;
+const WRAPPER = join(import.meta.dirname, "wrapper.sh");
+/** glibc loads this itself when a thread exits. Lua's standard library and OpenSSL's default provider are built in. */
+const LOADED_AT_RUN_TIME = ["libgcc_s.so.1"];
+
+/** Returns the directory of the bundle, which is cached. */
+export function haproxyBundle(architecture: string): string {
+  const out = join(ROOT, "node_modules/.cache/tsswarm", `haproxy-${architecture}`);
+  const builtAtMs = statSync(join(out, "haproxy"), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  if (builtAtMs > Math.max(Date.now() - AGE_MS_MAX, statSync(WRAPPER).mtimeMs)) return out;
+  mkdirSync(dirname(out), { recursive: true });
+  const dir = mkdtempSync(`${out}.`);
+  try {
+    writeBundle(join(dir, "bundle"), unpackWithLibraries({ name: "haproxy", architecture, dir }));
+    rmSync(out, { recursive: true, force: true });
+    renameSync(join(dir, "bundle"), out);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+  return out;
+}
+
+/** wrapper.sh describes the layout. */
+function writeBundle(out: string, packages: readonly UnpackedPackage[]): void {
+  mkdirSync(join(out, "lib"), { recursive: true });
+  for (const dir of [out, join(out, "lib")]) chmodSync(dir, 0o755);
+  const used = new Set<UnpackedPackage>();
+  const install = (pattern: string, name: string): string => {
+    const [found] = packages.flatMap((from) => globSync(pattern, { cwd: from.root }).map((path) => ({ from, path })));
+    if (found === undefined) throw new SwarmError("NotFound", `cannot bundle HAProxy: no package has ${pattern}`);
+    used.add(found.from);
+    copyFileSync(join(found.from.root, found.path), join(out, name));
+    chmodSync(join(out, name), name.startsWith("lib/") ? 0o644 : 0o755);
+    return join(out, name);
+  };
+  const program = install("usr/sbin/haproxy", "haproxy.bin");
+  const loader = /ld-linux[\w.-]+/.exec(runTool("readelf", ["-p", ".interp", program]))?.[0] ?? "ld.so";
+  install(`usr/lib/*-linux-gnu/${loader}`, "tsswarm-haproxy");
+  // The loop also visits the names that it adds.
+  const libraries = new Set([...neededBy(program), ...LOADED_AT_RUN_TIME]);
+  for (const name of libraries) {
+    if (name === loader) continue;
+    for (const needed of neededBy(install(`usr/lib/*-linux-gnu/${name}`, `lib/${name}`))) libraries.add(needed);
+  }
+  writeFileSync(join(out, LICENSES_FILE_NAME), formatLicenses(haproxyLicenses([...used], packages)));
+  copyFileSync(WRAPPER, join(out, "haproxy"));
+  chmodSync(join(out, "haproxy"), 0o755);
+}
+
+/** Returns the names of the libraries that an ELF file links to. */
+export function neededBy(path: string): readonly string[] {
+  return runTool("readelf", ["-dW", path]).match(/(?<=\(NEEDED\).*\[)[^\]]+/g) ?? [];
+}

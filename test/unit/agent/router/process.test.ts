@@ -1,0 +1,69 @@
+// Reading HAProxy's version, process list, messages and listen addresses.
+
+import assert from "node:assert/strict";
+import { appendFileSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parseProcesses } from "../../../../agent/router/process/master-socket.ts";
+import { exitIn, followMessages, reasonIn } from "../../../../agent/router/process/messages.ts";
+import { bindsOf } from "../../../../agent/router/process/ports.ts";
+import { checkBuild } from "../../../../native/haproxy.ts";
+
+test("an HAProxy that is too old or lacks a feature is rejected", () => {
+  const check = (description: string): string => checkBuild({ path: "/opt/h", description }).version;
+  assert.equal(check("HAProxy version 2.6.12-1 2023\nFeature list : +LUA +OPENSSL\n"), "2.6.12-1");
+  assert.equal(check("HAProxy version 3.0.11 2025\nFeature list : +LUA +OPENSSL\n"), "3.0.11");
+  assert.throws(() => check("HA-Proxy version 2.2.9 2021\n+LUA +OPENSSL"), /\/opt\/h .*2\.2\.9 is too old.*--haproxy/);
+  assert.throws(() => check("HAProxy version 3.0.1\n-LUA -OPENSSL +OPENSSL_AWSLC"), /without OPENSSL and LUA/);
+  assert.throws(() => check("nginx 1.22"), /does not report an HAProxy version/);
+});
+
+test("the process list tells the current worker from old ones", () => {
+  const head = "#<PID>  <type>  <reloads>  <uptime>\n10      master  3 [failed: 1]  0d00h02m07s\n";
+  const old = "# old workers\n12      worker  1  0d\n11      worker  2  0d\n# programs\n";
+  assert.deepEqual(parseProcesses(`${head}# workers\n13      worker  0  0d\n${old}`), {
+    master: 10,
+    reloads: 3,
+    current: 13,
+    old: [12, 11],
+  });
+  assert.equal(parseProcesses(`${head}# workers\n${old}`)?.current, undefined);
+  assert.equal(parseProcesses(head), undefined);
+});
+
+test("only new messages give the reason, even across a rotation", async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-messages-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const path = join(dir, "stderr.log");
+  appendFileSync(path, "[ALERT]    (1) : earlier.\n[SUPERVISOR] killed by signal 9; restarting in 100 ms\n");
+  const messages = await followMessages(dir);
+  assert.equal(await messages(), "");
+  appendFileSync(path, "[NOTICE]   (2) : version\n[ALERT]    (2) : config : first.\n");
+  renameSync(path, `${path}.1`);
+  appendFileSync(path, "[ALERT]    (2) : second\n[ALERT]    (2) : config : Fatal errors found in configuration.\n");
+  appendFileSync(path, "[SUPERVISOR] exited with status 1; restarting in 200 ms\n");
+  assert.equal(reasonIn(await messages()), "first; second");
+  assert.equal(exitIn(await messages()), "exited with status 1");
+});
+
+test("the TCP addresses of a configuration are found", () => {
+  const lines = [
+    ":80",
+    "10.0.0.1:443 ssl crt-list a",
+    ":::81 v4v6",
+    "[::]:82 v6only",
+    "ipv6@:83",
+    "unix@jail/a mode 666",
+  ];
+  assert.deepEqual(
+    bindsOf(lines.map((line) => `  bind ${line}\n`).join("")).map(({ host, port, ipv6Only }) => [host, port, ipv6Only]),
+    [
+      ["0.0.0.0", 80, false],
+      ["10.0.0.1", 443, false],
+      ["::", 81, false],
+      ["::", 82, true],
+      ["::", 83, false],
+    ],
+  );
+});
