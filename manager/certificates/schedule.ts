@@ -18,7 +18,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** At most four attempts in any hour, because Let's Encrypt allows five failed validations. */
 const REJECTED_MS: readonly number[] = [1, 5, 15, 45, 60, 120, 240, 480, 1_440].map((minutes) => minutes * MINUTE_MS);
-const RETRY_FIRST_MS = 5_000;
+const RETRY_FIRST_MS = { dns: 5_000, transient: 2_000 };
 const RETRY_MAX_MS = { dns: 5 * MINUTE_MS, transient: HOUR_MS };
 /** The longest period of Let's Encrypt's limits. */
 const RETRY_AFTER_MAX_MS = 7 * 24 * HOUR_MS;
@@ -34,7 +34,7 @@ export function nextFailure(
   const delayMs =
     kind === "rejected"
       ? (REJECTED_MS[Math.min(rejections, REJECTED_MS.length - 1)] ?? 0)
-      : Math.min(RETRY_MAX_MS[kind], RETRY_FIRST_MS * 2 ** (kind === "dns" ? dnsWaits : count));
+      : Math.min(RETRY_MAX_MS[kind], RETRY_FIRST_MS[kind] * 2 ** (kind === "dns" ? dnsWaits : count));
   return {
     count: count + 1,
     rejections: rejections + Number(kind === "rejected"),

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { Context } from "../context.ts";
 import { FORMAT_HELP, collectFilter } from "../options.ts";
+import { addCertificateCommands } from "./certificates.ts";
 import { inspectRoutes } from "./inspect.ts";
 import { listRoutes } from "./ls.ts";
 
@@ -25,4 +26,6 @@ export function addRoute(command: Command, context: Context): void {
     .action((refs: readonly string[], options: Parameters<typeof inspectRoutes>[2]) =>
       inspectRoutes(context, refs, options),
     );
+
+  addCertificateCommands(command, context);
 }
