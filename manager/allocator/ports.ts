@@ -4,6 +4,7 @@
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { printPort } from "../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { routerPorts } from "../../proto/model/routes/defaults.ts";
 import { reservedPortsOf } from "../addresses/reserved-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -112,7 +113,10 @@ export class PortBook {
     let own: ReadonlySet<string> | undefined;
     const next = new Map<PortConfig["protocol"], number>();
     return ({ protocol }) => {
-      own ??= new Set(reservedPortsOf(tx).map((each) => `${each.port}/${each.protocol}`));
+      own ??= new Set([
+        ...reservedPortsOf(tx).map((each) => `${each.port}/${each.protocol}`),
+        ...Object.values(routerPorts(tx.clusters.all()[0]?.spec.router)).map((port) => `${port}/tcp`),
+      ]);
       for (let publishedPort = next.get(protocol) ?? DYNAMIC.first; publishedPort <= DYNAMIC.last; publishedPort += 1) {
         const key = printPort({ protocol, publishedPort });
         if (own.has(key) || this.#holders.has(key) || this.#requested.has(key) || given.has(key)) continue;

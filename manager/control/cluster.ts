@@ -17,6 +17,7 @@ import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
 import { redactFor } from "./redact.ts";
+import { checkRouterSettings } from "./routes/settings.ts";
 import { fieldError } from "./validate/fields.ts";
 import { checkNewPools } from "./validate/pools.ts";
 import { checkVersion } from "./versions.ts";
@@ -52,6 +53,7 @@ export async function updateCluster(
       ]),
     });
     storeEabKey(tx, { before: cluster.spec.acme, after: theCluster(tx).spec.acme }, request.acmeEabKey);
+    checkRouterSettings(tx, cluster.spec);
     for (const token of tx.joinTokens.all())
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));

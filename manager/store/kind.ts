@@ -29,8 +29,9 @@ export interface KindDescriptor<K extends KindName, T, L> {
 
 /** A secondary index. */
 export interface Lookup<T, Asked> {
-  readonly keyOf: (object: T) => string;
-  /** Whether both objects have the same key. */
+  /** A list files the object under each of its keys. */
+  readonly keyOf: (object: T) => string | readonly string[];
+  /** True only if both objects have the same keys. */
   readonly isSame: (a: T, other: { readonly b: T }) => boolean;
   readonly requestedKey: (requested: Asked) => string;
 }

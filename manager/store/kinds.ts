@@ -54,6 +54,7 @@ import type {
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
 import { type NormalizedUser, type NormalizedUserCa, normalizeUser } from "../../proto/model/users/user.ts";
+import { routesOf } from "../../proto/model/routes/routes.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
@@ -86,8 +87,10 @@ interface Types {
     readonly lookups: {
       /** Unique, except while one of the services is being removed. */
       readonly byName: string;
-      /** The key "removing" finds services with `pendingDelete`. */
+      /** The key "removing" finds services with `pendingDelete`, and "routed" the others that have routes. */
       readonly byState: string;
+      /** Omits services that are being removed. A wildcard is a key like any other. */
+      readonly byRouteHost: string;
     };
   };
   readonly task: {
@@ -201,7 +204,14 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: normalizeService,
     lookups: {
       byName: by(({ spec }) => spec.name),
-      byState: by(({ pendingDelete }) => (pendingDelete ? "removing" : "")),
+      byState: by(({ pendingDelete, spec }) =>
+        pendingDelete ? "removing" : spec.routes === undefined ? "" : "routed",
+      ),
+      byRouteHost: {
+        keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : routesOf(spec).flatMap(({ hosts }) => hosts)),
+        isSame: (a, { b }) => a.spec.routes === b.spec.routes && a.pendingDelete === b.pendingDelete,
+        requestedKey: (host) => host,
+      },
     },
     secrets: {},
     serviceId: ({ id }) => id,

@@ -35,9 +35,14 @@ class Index<T extends { readonly id: string }> {
     const { before, after } = change;
     if (before !== undefined) {
       if (after !== undefined && this.#lookup.isSame(before, { b: after })) return;
-      this.#drop(this.#lookup.keyOf(before), before);
+      const keys = this.#lookup.keyOf(before);
+      if (typeof keys === "string") this.#drop(keys, before);
+      else for (const key of keys) this.#drop(key, before);
     }
-    if (after !== undefined) this.#add(this.#lookup.keyOf(after), after);
+    if (after === undefined) return;
+    const keys = this.#lookup.keyOf(after);
+    if (typeof keys === "string") this.#add(keys, after);
+    else for (const key of keys) this.#add(key, after);
   }
 
   #drop(key: string, { id }: T): void {

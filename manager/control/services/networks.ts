@@ -12,6 +12,7 @@ import {
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
 import type { NormalizedNetwork, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { reservedPortsOf } from "../../addresses/reserved-ports.ts";
 import { offsetOf, spanOf } from "../../addresses/span.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -19,6 +20,8 @@ import { checkDnsNames } from "../validate/name-conflicts.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { usageWarnings } from "../networks/usage.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
+import { checkRouteConflicts } from "../routes/conflicts.ts";
+import { checkSources } from "../routes/sources.ts";
 import { checkPortCount } from "./older-nodes.ts";
 
 /**
@@ -65,11 +68,18 @@ export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx
   return { ...spec, task: { ...spec.task, networks } };
 }
 
-/**
- * Throws if a name, port or static address belongs to another service, or a port is reserved by the cluster. `id` is
- * the service's own ID, so that it keeps what it already has.
- */
+/** Like `checkClaims`, and also throws if a new route cannot get its certificate. */
 export function checkConflicts(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
+  checkClaims(view, id, spec);
+  checkSources(view, { id, routes: routesOf(spec) }, routesOf(view.services.get(id)?.spec ?? {}));
+}
+
+/**
+ * Throws if a name, port, route or static address belongs to another service, or a port is reserved by the cluster. `id`
+ * is the service's own ID, so that it keeps what it already has.
+ */
+export function checkClaims(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
+  checkRouteConflicts(view, id, spec);
   checkReservedPorts(view, spec, view.services.get(id)?.spec);
   checkPortCount(view, id, spec);
   checkDnsNames(view, id, spec);

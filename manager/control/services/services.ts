@@ -52,6 +52,7 @@ import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { compareText } from "../text.ts";
 import { validateServiceSpec } from "../validate/service.ts";
 import { fieldError } from "../validate/fields.ts";
+import { routeWarnings } from "../routes/sources.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -141,6 +142,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...noEffectWarnings(view, spec),
     ...hostPortWarnings(spec),
     ...networkWarnings(view, spec),
+    ...routeWarnings(view, spec),
     ...logWarnings(view, spec),
     ...storageWarnings(view, spec, imageVolumes),
     ...homeWarnings(view, spec),

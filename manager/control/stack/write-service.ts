@@ -1,5 +1,5 @@
-// Steps that write and restore services. Each write creates a revision, as an API update does. A published port may
-// move between services of the stack: it is removed from the old one when the new one is written.
+// Steps that write and restore services. Each write creates a revision, as an API update does. A published port or
+// a route may move between services of the stack: it is removed from the old one when the new one is written.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
@@ -24,12 +24,13 @@ import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { serviceWithCounts } from "../services/counts.ts";
-import { checkConflicts } from "../services/networks.ts";
+import { checkClaims, checkConflicts } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
 import { promoted } from "../services/steer-update.ts";
 import { lastWorkingSpec } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
+import { takesRoutes, withoutTakenRoutes } from "./take-routes.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -54,7 +55,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = withRollbackSpec(tx, step);
   const service = before === undefined ? created(writer, spec) : unpaused(withSpec(tx, before, spec));
-  takePorts(writer, service, ({ state }) => state === StepState.WAITING);
+  takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, before?.spec);
   put(writer, service, "stack deploy");
@@ -68,8 +69,9 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
   if (now !== undefined && equalValues(now.spec, spec)) return now.id;
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
-  takePorts(writer, service, ({ state }) => state < StepState.UNDOING);
-  checkConflicts(tx, service.id, spec);
+  takeClaims(writer, service, ({ state }) => state < StepState.UNDOING);
+  // The secrets that hold its certificates are restored later.
+  checkClaims(tx, service.id, spec);
   put(writer, service, "stack rollback");
   return service.id;
 }
@@ -109,23 +111,31 @@ function put({ tx, deployment, newId }: Writer, service: NormalizedService, acti
   else tx.services.update(withoutOldPorts(revised, before.spec));
 }
 
-/** Takes the service's published ports from services that the deployment has yet to change or remove. */
-function takePorts(writer: Writer, { id, spec }: NormalizedService, isToCome: (step: NormalizedStep) => boolean): void {
+/** Takes the service's published ports and routes from services that the deployment has yet to change or remove. */
+function takeClaims(
+  writer: Writer,
+  { id, spec }: NormalizedService,
+  isToCome: (step: NormalizedStep) => boolean,
+): void {
   const { tx, deployment } = writer;
   const wanted = new Map(
     spec.endpoint.ports.filter((port) => port.publishedPort !== 0).map((port) => [printPort(port), port]),
   );
-  if (wanted.size === 0) return;
+  const taker = { spec, router: tx.clusters.all()[0]?.spec.router };
+  if (wanted.size === 0 && !takesRoutes(taker)) return;
   const stays = (port: PortConfig): boolean => {
     const same = wanted.get(printPort(port));
     return same === undefined || !(isIngressPort(same) || isIngressPort(port));
   };
   for (const step of tx.deploymentSteps.byDeployment(deployment.id)) {
     const other = step.action !== Action.KEEP && isToCome(step) ? liveService(tx, step.objectId) : undefined;
-    if (other === undefined || other.id === id || other.spec.endpoint.ports.every(stays)) continue;
-    tx.deploymentSteps.update(withRollbackSpec(tx, step));
+    if (other === undefined || other.id === id) continue;
     const endpoint = { ...other.spec.endpoint, ports: other.spec.endpoint.ports.filter(stays) };
-    put(writer, withSpec(tx, other, { ...other.spec, endpoint }), `port moved to ${spec.name}`);
+    const rest = withoutTakenRoutes({ ...other.spec, endpoint }, taker);
+    if (equalValues(rest, other.spec)) continue;
+    tx.deploymentSteps.update(withRollbackSpec(tx, step));
+    const moved = equalValues(rest.routes, other.spec.routes) ? "port" : "route";
+    put(writer, withSpec(tx, other, rest), `${moved} moved to ${spec.name}`);
   }
 }
 

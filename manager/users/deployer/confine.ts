@@ -7,6 +7,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { NOT_ON_MANAGERS, avoidsManagers } from "./limits.ts";
@@ -32,7 +33,7 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
   if (sent === undefined) return { spec: sent, warnings: [] };
   const requested = { ...sent, dockerForm: before?.dockerForm };
   const spec = normalizeServiceSpec(requested);
-  if (isReduction({ before, after: spec })) return { spec: requested, warnings: [] };
+  if (isReduction({ before, after: withKeptSettings(spec, before) })) return { spec: requested, warnings: [] };
   const { container, placement } = spec.task;
   const mounts = container.mounts.map((mount) => withVolumeStack(mount, spec.name, confinement));
   // Validation reports a malformed constraint.

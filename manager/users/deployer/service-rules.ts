@@ -20,6 +20,7 @@ import { never } from "../../../proto/base/assert.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
 import { checkAttachment, checkPort } from "./network-rules.ts";
+import { checkRoutes } from "./route-rules.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 import { checkTemplates } from "./templates.ts";
 
@@ -79,7 +80,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   onVolumeUnavailable: "any",
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
-  routes: (_, { review }) => review.adminOnly("a route"),
+  routes: checkRoutes,
   autoscale: (_, { review }) => review.adminOnly("autoscaling"),
 };
 

@@ -3,7 +3,7 @@
 import type { RouteConfig } from "../../gen/route-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 
-export function routesOf(spec: Pick<ServiceSpec, "routes">): readonly RouteConfig[] {
+export function routesOf(spec: Partial<Pick<ServiceSpec, "routes">>): readonly RouteConfig[] {
   return spec.routes?.routes ?? [];
 }
 

@@ -1,11 +1,13 @@
 // Grants: exceptions that an admin makes for a deployer, written as "kind=value". A value that ends in "*" matches any
-// text with that prefix.
+// text with that prefix. Hosts have the wildcards and paths of routes instead.
 
+import { wildcardOf } from "../routes/hosts.ts";
 import { denied } from "./permissions.ts";
 import type { NormalizedUser } from "./user.ts";
 
 export const GRANT_KINDS = [
   "port",
+  "host",
   "network",
   "volume",
   "secret",
@@ -19,7 +21,7 @@ export const GRANT_KINDS = [
 
 export type GrantKind = (typeof GRANT_KINDS)[number];
 
-/** What a request needs. A port is "80" or "53/udp". */
+/** What a request needs. A port is "80" or "53/udp", and a host may have a path. */
 export interface Grant {
   readonly kind: GrantKind;
   readonly value: string;
@@ -31,6 +33,7 @@ export function isGranted({ spec }: NormalizedUser, { kind, value }: Grant): boo
     const pattern = text.slice(kind.length + 1);
     if (pattern === "*") return true;
     if (kind === "port") return isInPortRange(value, pattern);
+    if (kind === "host") return isInSite(value, pattern);
     // "shop-*" must not name every registry whose host begins that way.
     if ((kind === "image" || kind === "build") && value.includes("/") && !pattern.includes("/")) return false;
     return pattern.endsWith("*") ? value.startsWith(pattern.slice(0, -1)) : value === pattern;
@@ -47,6 +50,13 @@ export function requireGrant(user: NormalizedUser, action: string, ...grants: re
 
 /** Captures the first port, the last port and the protocol. */
 export const PORTS: RegExp = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/;
+
+/** A wildcard covers one label and itself, and a path covers the paths below it. */
+function isInSite(value: string, site: string): boolean {
+  const [host = ""] = value.split("/", 1);
+  const path = value.slice(host.length);
+  return [host, wildcardOf(host)].some((name) => `${name}${path}/`.startsWith(`${site}/`));
+}
 
 function isInPortRange(value: string, range: string): boolean {
   const [, port, end = port, protocol = "tcp"] = PORTS.exec(value) ?? [];

@@ -5,6 +5,7 @@ import { capabilityName } from "../../base/capabilities.ts";
 import { SwarmError, unlessInvalid } from "../../base/errors.ts";
 import { cleanPath } from "../../base/path.ts";
 import { familiarRepository, parseImageReference } from "../image/reference.ts";
+import { parseHost, parsePath } from "../routes/hosts.ts";
 import { GRANT_KINDS, type GrantKind, PORTS } from "./grants.ts";
 
 const LENGTH_MAX = 300;
@@ -23,6 +24,10 @@ const REPOSITORY: Form = {
 
 const FORMS: Readonly<Partial<Record<GrantKind, Form>>> = {
   port: { normalize: ports, expected: "a port or range from 1 to 65535, such as 80, 8000-8099 or 53/udp" },
+  host: {
+    normalize: site,
+    expected: "a host name with an optional path, such as shop.example.com, *.example.com or example.com/shop",
+  },
   capability: { normalize: (value) => capabilityName(value) ?? undefined, expected: "a capability, such as NET_ADMIN" },
   bind: { normalize: (value) => (value.startsWith("/") ? cleanPath(value) : undefined), expected: "an absolute path" },
   image: REPOSITORY,
@@ -42,7 +47,7 @@ export function normalizeGrant(text: string): string {
   if (text.length > LENGTH_MAX) throw invalid(`at most ${LENGTH_MAX} characters`);
   const value = text.slice(kind.length + 1);
   if (value === "*") return text;
-  if (!/^[^\s\p{C},*]+\*?$/u.test(value))
+  if (kind !== "host" && !/^[^\s\p{C},*]+\*?$/u.test(value))
     throw invalid('one value without whitespace or commas, with "*" only at its end');
   const form = FORMS[kind];
   if (form === undefined) return text;
@@ -56,6 +61,11 @@ function ports(value: string): string | undefined {
   const [from, to] = [Number(first), Number(last)];
   if (!(from >= 1 && from <= to && to <= 65_535)) return undefined;
   return `${from}${to === from ? "" : `-${to}`}${protocol === "tcp" ? "" : `/${protocol}`}`;
+}
+
+function site(value: string): string | undefined {
+  const [host = ""] = value.split("/", 1);
+  return unlessInvalid(() => `${parseHost(host)}${parsePath(value.slice(host.length))}`);
 }
 
 /** Repositories are compared in their short form. An image ID stands for itself. */

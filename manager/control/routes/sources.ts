@@ -1,0 +1,75 @@
+// Checks that routes can get the certificates that they need, and warns about routes that nobody would serve as expected.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
+import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
+import { CertificateStatus_State } from "../../../proto/gen/routes.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { certificateSource } from "../../../proto/model/routes/certificates.ts";
+import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
+import { checkOwnCertificate } from "../../certificates/own.ts";
+import { ACME_IS_OFF, certificateStatus } from "../../certificates/status.ts";
+import { routerConfigOf } from "../../routing/entries.ts";
+import { isRouter } from "../../routing/stored-routes.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { fieldError } from "../validate/fields.ts";
+import { claimsOn } from "./claims.ts";
+
+const HOSTS_SHOWN_MAX = 5;
+
+/** The routes of one service, or of the dashboard, whose ID is empty. */
+export interface Routed {
+  readonly id: string;
+  readonly routes: readonly RouteConfig[];
+}
+
+/**
+ * Throws InvalidArgument. Routes that are as in `before` are not checked, so that a certificate's trouble does not block
+ * other updates.
+ */
+export function checkSources(view: ReadTx, routed: Routed, before: readonly RouteConfig[]): void {
+  for (const route of routed.routes) {
+    if (before.some((had) => equalValues(certificateSettings(had), certificateSettings(route)))) continue;
+    if (route.tls === RouteConfig_Tls.SECRET) checkOwnCertificate(view, route);
+    const problem = sourceProblem(view, routed, route);
+    if (problem !== undefined) throw fieldError("routes", `invalid route ${routeName(route)}: ${problem}`);
+  }
+}
+
+/** Why a route that needs a certificate has no source for it. */
+export function sourceProblem(view: ReadTx, routed: Routed, route: RouteConfig): string | undefined {
+  if (route.tls === RouteConfig_Tls.ACME && view.clusters.all()[0]?.spec.acme?.agreeTos !== true) return ACME_IS_OFF;
+  if (route.http !== RouteConfig_Http.REDIRECT) return undefined;
+  const host = route.hosts.find((each) => !hasSource(view, routed, each));
+  if (host === undefined) return undefined;
+  return `http=redirect needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
+}
+
+export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {
+  const routes = routesOf(spec);
+  if (routes.length === 0) return [];
+  const routed = { id: view.services.byName(spec.name).find(({ pendingDelete }) => !pendingDelete)?.id ?? "", routes };
+  const plain = routes
+    .filter(({ tls }) => tls === RouteConfig_Tls.AUTO)
+    .flatMap((route) => route.hosts.map((host) => certificateStatus(view, route, host, 0)))
+    .filter(({ host, state }) => state === CertificateStatus_State.NONE && !hasSource(view, routed, host));
+  const warnings = [...Map.groupBy(plain, ({ message }) => message)].map(([message, statuses]) => {
+    const hosts = shortList([...new Set(statuses.map(({ host }) => host))], HOSTS_SHOWN_MAX);
+    return `only plain HTTP is served for ${hosts}; ${message} (tls=none silences this warning)`;
+  });
+  const { constraints } = routerConfigOf(view);
+  if (constraints.length === 0 || view.nodes.all().some((node) => isRouter(node, constraints))) return warnings;
+  return [...warnings, `no node matches the router constraints (${constraints.join(", ")}), so no route is served`];
+}
+
+function hasSource(view: ReadTx, { id, routes }: Routed, host: string): boolean {
+  const acme = view.clusters.all()[0]?.spec.acme;
+  const others = claimsOn(view, host).flatMap(({ route, service }) => (service.id === id ? [] : [route]));
+  return [...routes.filter(({ hosts }) => hosts.includes(host)), ...others].some(
+    (route) => certificateSource(route, host, acme) !== RouteConfig_Tls.NONE,
+  );
+}
+
+function certificateSettings({ certSecret, hosts, http, keySecret, tls }: RouteConfig): object {
+  return { certSecret, hosts, http, keySecret, tls };
+}
