@@ -80,6 +80,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Roll out a new image", "tsswarm service update --image app:2 web"],
     ["Preview the update", "tsswarm service update --plan --image app:2 web"],
     ["Update one task, and the rest after 'service promote'", "tsswarm service update --canary 1 --image app:2 web"],
+    [
+      "Try it on 5% of requests, then promote or roll back",
+      "tsswarm service update --canary-traffic 5% --image app:2 web",
+    ],
   ],
   "service scale": [["Scale two services", "tsswarm service scale web=5 worker=2"]],
   "service logs": [

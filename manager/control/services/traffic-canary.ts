@@ -9,10 +9,11 @@ import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
 import { isCanaryTask, pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { isRollback, isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
-import { unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
+import { isShareable, unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
 import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -62,6 +63,16 @@ export function withTrafficCanary(service: NormalizedService, canary: TrafficCan
   return { ...service, previousSpec: workingSpecOf(service), workingSpec: undefined, updateStatus };
 }
 
+/** An update without a canary applies to all tasks, which a user who changes some other setting may not expect. */
+export function endedCanaryWarnings({ after, before }: Change): readonly string[] {
+  const { updateStatus: status } = after;
+  if (pendingCanary(before.updateStatus) === undefined || isUpdateHeld(status) || isRollback(status)) return [];
+  if (after.specVersion === before.specVersion) return [];
+  return [
+    `this update ends the traffic canary of service ${after.spec.name} without a verdict, and applies to all tasks`,
+  ];
+}
+
 function specObstacle({ after, before }: Change): string | undefined {
   const { spec, previousSpec: baseline = before.spec } = after;
   if (replicasOf(spec) === undefined)
@@ -94,6 +105,6 @@ function sizeObstacle(service: NormalizedService, canary: TrafficCanary): string
       : undefined;
   if (isCanaryInPlace(service))
     return `with per-slot volumes or static addresses, the canary takes over a replica, and there is only one: scale to 2 or more first, or omit ${FLAG}`;
-  const source = exclusiveMounts(service.spec)[0]?.source ?? "";
+  const source = exclusiveMounts(service.spec).find((mount) => !isShareable(mount))?.source ?? "";
   return `its single replica must be the only writer of ${source}: mount that read-only, scale to 2 or more first, or omit ${FLAG}`;
 }

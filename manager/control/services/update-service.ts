@@ -32,7 +32,7 @@ import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
-import { withRequestedCanary } from "./traffic-canary.ts";
+import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 
@@ -60,7 +60,8 @@ export async function updateService(
   checkCanary(request);
   if (requested === undefined) checkImageVolumes(request.imageVolumes);
   const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
-  const { id } = findService(deps.store.view(), request.id);
+  const found = findService(deps.store.view(), request.id);
+  const { id } = found;
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
     const service = findService(tx, id);
@@ -103,7 +104,10 @@ export async function updateService(
     }
   });
   const service = findService(deps.store.view(), id);
-  const warnings = warningsOf(deps.store.view(), service.spec, request.imageVolumes);
+  const warnings = [
+    ...endedCanaryWarnings({ before: found, after: service }),
+    ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
+  ];
   return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
 }
 

@@ -5,7 +5,8 @@ import type { NormalizedService, NormalizedTaskSpec } from "../objects.ts";
 import { replicasOf } from "../service/mode.ts";
 import { isCompleted, isRollback } from "../service/update-plan.ts";
 import { workingSpecOf } from "../service/working-spec.ts";
-import { dataMountsOf, hasExclusiveData, isPerSlot } from "../volume/storage.ts";
+import { isShareable } from "../volume/sharing.ts";
+import { dataMountsOf, exclusiveMounts, isPerSlot } from "../volume/storage.ts";
 
 /**
  * Whether the canary must take over existing slots. In an extra slot it would lack its static address, or write to a
@@ -31,7 +32,7 @@ export function canaryTaskCount(
   // Without the tolerance, 7% of 100 would round up to 8.
   const count = Math.max(tasks, Math.ceil(share * replicas - 1e-9));
   if (isCanaryInPlace(service)) return Math.max(0, Math.min(count, replicas - 1));
-  return replicas <= 1 && hasExclusiveData(service.spec) ? 0 : Math.min(count, replicas);
+  return exclusiveMounts(service.spec).every(isShareable) ? Math.min(count, replicas) : 0;
 }
 
 /** The slots that the service may have beyond its replicas. After a promotion, they last until the update completes. */

@@ -2,16 +2,20 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createFile, setFile } from "../../../../../manager/control/secrets/write.ts";
 import { updateTransition } from "../../../../../manager/events/update-event.ts";
 import { progressText } from "../../../../../manager/users/view/text.ts";
+import { seededRandom } from "../../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action as Action } from "../../../../../proto/gen/control.ts";
+import { FileKind } from "../../../../../proto/gen/files.ts";
 import { UpdateStatus_State as State } from "../../../../../proto/gen/objects.ts";
+import { FileReference, FileSpec } from "../../../../../proto/gen/specs.ts";
 import { updateFailed } from "../../../../../proto/model/monitoring/conditions.ts";
 import { canaryShare } from "../../../../../proto/model/routes/canary.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
-import { type Change, image, replicas } from "../../../../support/update-cluster.ts";
+import { type Change, image, replicas, withTask } from "../../../../support/update-cluster.ts";
 
 async function running(...changes: readonly Change[]): Promise<CanaryCluster> {
   const cluster = new CanaryCluster();
@@ -152,4 +156,36 @@ test("a single replica with a shareable volume gets a canary on the volume's nod
   assert.equal(new Set(cluster.fake.running(cluster.web.id).map(({ nodeId }) => nodeId)).size, 1);
   cluster.serve(65);
   assert.equal(cluster.slots(), "1=good:2");
+});
+
+test("a new version of a secret restarts the canary instead of promoting it", async () => {
+  const cluster = new CanaryCluster();
+  const deps = { store: cluster.fake.store, random: seededRandom(2), members: () => [] };
+  const kind = FileKind.SECRET;
+  await createFile(deps, { kind, spec: FileSpec.create({ name: "db" }), data: Buffer.from("one") });
+  const secrets = [FileReference.create({ name: "db" })];
+  await cluster.create(routed, replicas(2), (spec) =>
+    withTask({ container: { ...spec.task.container, secrets } })(spec),
+  );
+  await cluster.canary("good:2");
+  cluster.serve(50);
+  await setFile(deps, { kind, ref: "db", data: Buffer.from("two") }, LOCAL);
+  cluster.serve(50);
+  assert.equal(cluster.images(), "good:1 good:1 good:2");
+  cluster.serve(20);
+  assert.equal(cluster.images(), "good:2 good:2");
+});
+
+test("an update without a canary ends it with a warning, and removes its task first", async () => {
+  const cluster = await running();
+  await cluster.canary("good:2");
+  cluster.serve(5);
+  const { id, meta, spec } = cluster.web;
+  const { warnings } = await cluster.client.updateService(
+    { id, version: meta.version, spec: image("good:3")(spec) },
+    LOCAL,
+  );
+  assert.match(warnings.join(), /this update ends the traffic canary of service web without a verdict/);
+  cluster.fake.run();
+  assert.equal(cluster.slots(), "1=good:1 2=good:1");
 });

@@ -6,6 +6,7 @@ import { CronSchedule_Concurrency, NodeRole, UpdateConfig_Order } from "../../..
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { routed } from "../../../../support/canary-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { Bench, type Fields, assertDenied, replicas, service } from "./support/bench.ts";
 
@@ -65,6 +66,19 @@ test("a cap on CPU or memory needs limits, and counts reservations and canaries"
   await bench.create(sized(100, 1));
   await assertDenied(bench.update(sized(10, 10), { canary: 1 }), /memory: the user's stacks would total 1000/);
   await bench.update(sized(10, 10));
+});
+
+test("the extra tasks of a traffic canary count for as long as it lasts", async () => {
+  const bench = await Bench.open();
+  bench.allow("host=web.example.com");
+  bench.limit({ replicas: 5 });
+  const spec = routed(service({}, {}, replicas(4)));
+  await bench.create(spec);
+  bench.fake.settle();
+  const next = { ...spec, task: { ...spec.task, forceUpdate: 1 } };
+  await assertDenied(bench.update(next, { trafficCanary: { share: 0.5 } }), /would total 6/);
+  await bench.update(next, { trafficCanary: { share: 0.1 } });
+  await assertDenied(bench.create(named("shop_c", 1)), /would total 6/);
 });
 
 test("a deploy may move replicas between services, and holds its share until it ends", async () => {
