@@ -3,18 +3,18 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isCanaryInPlace } from "../../proto/model/routes/canary-tasks.ts";
-import { pendingCanary } from "../../proto/model/routes/canary.ts";
+import { isCanaryTask, pendingCanary } from "../../proto/model/routes/canary.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
-import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
+import { UPDATE_CAUSE, isRollback } from "../../proto/model/service/update-plan.ts";
 import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/volume/storage.ts";
-import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
-import { isAbandoned, slotGroups } from "./canary/slots.ts";
+import { isAbandoned, mayHaveStaleCanaries, slotGroups } from "./canary/slots.ts";
 import { versionForNewSlot } from "./update/held-back.ts";
-import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
+import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
 import { type Slot, isFilled, slotsOf } from "./slots.ts";
 
 interface Run {
@@ -53,11 +53,12 @@ export class ReplicatedPass implements Pass {
       if (missing === 0) continue;
       const result =
         missing < 0
-          ? removeAll(tx, surplus(tx, { service, held: group.held }, -missing), run.limit)
+          ? vacate(tx, { service, slots: surplus(tx, { service, held: group.held }, -missing) }, run.limit)
           : this.#fill(tx, { service, taken, missing, isCanary: group.isCanary }, run);
       if (result === "full") return result;
     }
-    return slots.length;
+    const history = mayHaveStaleCanaries(service) ? slots.filter(({ slot }) => !taken.has(slot)) : [];
+    return vacate(tx, { service, slots: history }, run.limit) === "full" ? "full" : slots.length;
   }
 
   /** Adds the new slots' numbers to `taken`. */
@@ -96,8 +97,22 @@ function removeAll(tx: WriteTx, tasks: readonly NormalizedTask[], limit: number)
   return tasks.every((task) => removeTask(tx, task, limit)) ? tasks.length : "full";
 }
 
+/** A traffic canary that is rolled back is only stopped, so that its error and logs remain as task history. */
+function vacate(
+  tx: WriteTx,
+  { service, slots }: { readonly service: NormalizedService; readonly slots: readonly Slot[] },
+  limit: number,
+): StepResult {
+  const isDone = slots.every(({ current, tasks }) => {
+    const hadCanary = isRollback(service.updateStatus) && tasks.some((task) => isCanaryTask(service, task));
+    const isHistory = hadCanary && wantsToRun(current.desiredState);
+    return tx.tasks.bySlot(current).every((task) => (isHistory ? stopTask : removeTask)(tx, task, limit));
+  });
+  return isDone ? slots.length : "full";
+}
+
 /**
- * Returns all tasks of the slots to remove: first slots without a running task, then those on the nodes with the most
+ * Returns the slots to remove: first slots without a running task, then those on the nodes with the most
  * replicas, then the highest numbers (SwarmKit's order). Data takes precedence. Slots with per-slot volumes are removed
  * from the highest down, so a replica count always has the same volumes, and the last replica is the one on its
  * volumes' home. A traffic canary that was given up goes before any other slot without data of its own.
@@ -106,7 +121,7 @@ function surplus(
   tx: ReadTx,
   { service, held }: { readonly service: NormalizedService; readonly held: readonly Slot[] },
   count: number,
-): readonly NormalizedTask[] {
+): readonly Slot[] {
   const ranked = held
     .map((slot) => ({ slot, running: (slot.outgoing ?? slot.current).status.state === TaskState.RUNNING, crowd: 0 }))
     .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);
@@ -126,5 +141,5 @@ function surplus(
   }
   const abandoned = new Set(hasSlotData ? [] : held.filter((slot) => isAbandoned(service, slot)));
   ranked.sort((a, b) => Number(abandoned.has(a.slot)) - Number(abandoned.has(b.slot)));
-  return ranked.slice(ranked.length - count).flatMap(({ slot: { current } }) => tx.tasks.bySlot(current));
+  return ranked.slice(ranked.length - count).map(({ slot }) => slot);
 }

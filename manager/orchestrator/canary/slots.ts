@@ -5,6 +5,7 @@ import { canaryTaskCount, extraCanarySlots, isCanaryInPlace } from "../../../pro
 import { isCanaryTask, pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { specsOf, workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
@@ -37,10 +38,20 @@ export function slotGroups(service: NormalizedService, held: readonly Slot[]): r
 
 /** Whether the slot may run a canary that was rolled back or superseded. Such a slot is the first to be removed. */
 export function isAbandoned(service: NormalizedService, { current }: Slot): boolean {
-  if (specsOf(service).every((spec) => routesOf(spec).length === 0)) return false;
+  if (!isRouted(service)) return false;
   return [service.spec, workingSpecOf(service)].every(
     (spec) => spec === undefined || !sameButPlacement(current.spec, spec.task),
   );
+}
+
+/** The stopped tasks of a rolled-back canary keep their slots' history until the next update replaces that status. */
+export function mayHaveStaleCanaries(service: NormalizedService): boolean {
+  const { updateStatus: status } = service;
+  return isRouted(service) && !(isRollback(status) && status?.trafficCanary !== undefined);
+}
+
+function isRouted(service: NormalizedService): boolean {
+  return specsOf(service).some((spec) => routesOf(spec).length > 0);
 }
 
 /** How many slots the update may bring to the new version by replacing their tasks. */

@@ -1,8 +1,14 @@
 // Tests the flags of a traffic canary, and the output and exit status for each way that it can end.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
-import { StoreChange_Action, type UpdateServiceRequest, WatchMessage } from "../../../../../proto/gen/control.ts";
+import {
+  ListNodesResponse,
+  StoreChange_Action,
+  type UpdateServiceRequest,
+  WatchMessage,
+} from "../../../../../proto/gen/control.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Service, TrafficCanary, UpdateStatus, UpdateStatus_State as State } from "../../../../../proto/gen/objects.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
@@ -29,6 +35,7 @@ async function update(
     local: { version: () => Promise.resolve(VersionResponse.create({ version })) },
     control: {
       getService: () => Promise.resolve(serviceWith(undefined)),
+      listNodes: () => Readable.from([ListNodesResponse.create()]),
       updateService: (request) => {
         requests.push(request);
         return Promise.resolve({ service: serviceWith(PENDING), warnings: [] });

@@ -66,7 +66,20 @@ test("errors, slowness and crashes roll back without touching the old tasks, and
     assert.equal(progressText(status.reason), status.reason, "viewers see the reason");
     assert.equal(typeof updateFailed(cluster.web), "object");
     assert.deepEqual(cluster.ids(), ids);
+    assert.equal(cluster.fake.tasksOf(cluster.web.id)[2]?.spec.container.image, name, "its logs remain");
+    await cluster.canary("good:2");
+    cluster.serve(70);
+    assert.equal(cluster.slots(), "1=good:2 2=good:2", "the stopped task does not count against the next canary");
   }
+});
+
+test("the next update removes the stopped tasks of a rolled-back canary", async () => {
+  const cluster = await running();
+  await cluster.canary("bad:2");
+  cluster.serve(20);
+  await cluster.update([image("bad:2")]);
+  cluster.serve(10);
+  assert.deepEqual([...new Set(cluster.fake.tasksOf(cluster.web.id).map(({ slot }) => slot))], [1, 2]);
 });
 
 test("a canary that crashes after the monitoring period is still rolled back", async () => {

@@ -5,14 +5,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { SteerUpdateRequest_Action as Action } from "../../../../../proto/gen/control.ts";
-import { NodeSpec_Availability, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
+import {
+  NodeSpec_Availability,
+  RestartPolicy,
+  RestartPolicy_Condition,
+  UpdateConfig_Order,
+} from "../../../../../proto/gen/specs.ts";
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { isCompleted, isPaused } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
 import { fc } from "../../../../support/fast-check.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
-import { replicas, updating } from "../../../../support/update-cluster.ts";
+import { replicas, updating, withTask } from "../../../../support/update-cluster.ts";
 
 const OLD = "good:1";
 const KINDS = ["crash", "drain", "scale", "leader", "pause", "resume", "promote", "rollback", "serve", "run"] as const;
@@ -22,6 +27,7 @@ const cases = fc.record({
   release: fc.constantFrom("good:2", "bad:2", "missing:1"),
   share: fc.constantFrom(0.05, 0.4),
   isPerSlot: fc.boolean(),
+  condition: fc.constantFrom(RestartPolicy_Condition.ANY, RestartPolicy_Condition.ON_FAILURE),
   order: fc.constantFrom(...Object.values(UpdateConfig_Order)),
   steps: fc.array(fc.record({ kind: fc.constantFrom(...KINDS), n: fc.nat(5) }), { maxLength: 10 }),
 });
@@ -66,13 +72,18 @@ function checkShare(cluster: CanaryCluster, share: number): void {
 
 test("a traffic canary keeps to its share, keeps the baseline and single writers, and ends with one version", async () => {
   await fc.assert(
-    fc.asyncProperty(cases, async ({ count, isPerSlot, order, release, share, steps }) => {
+    fc.asyncProperty(cases, async ({ condition, count, isPerSlot, order, release, share, steps }) => {
       const cluster = new CanaryCluster();
       const { fake } = cluster;
       const storage = isPerSlot
         ? [mounting({ source: "data-{{.Task.Slot}}" }), replicas(count + 1)]
         : [updating({ order })];
-      await cluster.create(routed, replicas(count), ...storage);
+      await cluster.create(
+        routed,
+        replicas(count),
+        withTask({ restart: RestartPolicy.create({ condition }) }),
+        ...storage,
+      );
       const { id } = cluster.web;
       await cluster.canary(release, { share });
       let isPromoted = false;
@@ -98,7 +109,8 @@ test("a traffic canary keeps to its share, keeps the baseline and single writers
         const { updateStatus: status } = cluster.web;
         // A promoted release that cannot start fails like any other update.
         if (isPromoted && release === "missing:1") return;
-        if (isPaused(status)) await perform(cluster, status.reason === "" ? "resume" : "rollback", 0);
+        if (isPaused(status))
+          await perform(cluster, status.canary > 0 && status.reason !== "" ? "rollback" : "resume", 0);
         cluster.serve(20);
       }
       cluster.serve(10);
