@@ -99,6 +99,14 @@ test("lists problems worst first, each with its reason and the page that explain
   assert.deepEqual(overview(objects).services, { total: 8, jobs: 1, troubled: 8 });
 });
 
+test("a traffic canary needs attention only once it has paused, and has not failed then", () => {
+  const observing = { state: UpdateStatus_State.UPDATING, canary: 1, trafficCanary: { share: 0.05 } };
+  const message = "update paused because its canary had too little traffic";
+  const paused = { ...observing, state: UpdateStatus_State.PAUSED, message, reason: message };
+  const objects = [service("busy", { updateStatus: observing }), service("idle", { updateStatus: paused })];
+  assert.deepEqual(attention(objects), [`Canary waiting /services/idle ${message}`]);
+});
+
 test("omits what was requested, replaced or repaired", () => {
   assert.deepEqual(
     attention([

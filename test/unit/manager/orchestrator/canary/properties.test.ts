@@ -21,6 +21,7 @@ import { replicas, updating, withTask } from "../../../../support/update-cluster
 
 const OLD = "good:1";
 const KINDS = ["crash", "drain", "scale", "leader", "pause", "resume", "promote", "rollback", "serve", "run"] as const;
+const ACTIONS = { pause: Action.PAUSE, resume: Action.RESUME, promote: Action.PROMOTE } as const;
 
 const cases = fc.record({
   count: fc.integer({ min: 1, max: 4 }),
@@ -32,34 +33,37 @@ const cases = fc.record({
   steps: fc.array(fc.record({ kind: fc.constantFrom(...KINDS), n: fc.nat(5) }), { maxLength: 10 }),
 });
 
-async function perform(cluster: CanaryCluster, kind: (typeof KINDS)[number], n: number): Promise<unknown> {
+async function perform(cluster: CanaryCluster, kind: (typeof KINDS)[number], n: number): Promise<void> {
   const { client, fake, web } = cluster;
-  const steer = (action: Action): Promise<unknown> => client.steerUpdate({ ref: "web", action }, LOCAL);
   switch (kind) {
     case "crash": {
       const task = fake.running(web.id).filter(({ spec }) => spec.container.image === OLD)[n % 2];
-      return task && fake.report(task, TaskState.FAILED);
+      if (task !== undefined) fake.report(task, TaskState.FAILED);
+      break;
     }
     case "drain":
-      return fake.setAvailability(n % 2 === 0 ? "n1" : "n2", NodeSpec_Availability.DRAIN);
+      fake.setAvailability(n % 2 === 0 ? "n1" : "n2", NodeSpec_Availability.DRAIN);
+      break;
     case "scale":
-      return cluster.update([replicas(n + 1)]);
+      await cluster.update([replicas(n + 1)]);
+      break;
     case "leader":
-      return fake.newLeader();
+      fake.newLeader();
+      break;
     case "pause":
-      return steer(Action.PAUSE);
     case "resume":
-      return steer(Action.RESUME);
     case "promote":
-      return steer(Action.PROMOTE);
+      await client.steerUpdate({ ref: "web", action: ACTIONS[kind] }, LOCAL);
+      break;
     case "rollback":
-      if (pendingCanary(web.updateStatus) === undefined) return undefined;
-      return client.updateService({ id: web.id, version: web.meta.version, spec: undefined, rollbackTo: 0 }, LOCAL);
+      if (pendingCanary(web.updateStatus) !== undefined)
+        await client.updateService({ id: web.id, version: web.meta.version, spec: undefined, rollbackTo: 0 }, LOCAL);
+      break;
     case "serve":
-      return cluster.serve(n * 3);
+      cluster.serve(n * 3);
+      break;
     case "run":
       for (let round = 0; round < n; round += 1) if (!fake.run()) fake.step();
-      return undefined;
   }
 }
 
@@ -86,10 +90,10 @@ test("a traffic canary keeps to its share, keeps the baseline and single writers
       );
       const { id } = cluster.web;
       await cluster.canary(release, { share });
-      let isPromoted = false;
+      const seen = { isPromoted: false };
       const check = (): void => {
-        isPromoted ||= (cluster.web.updateStatus?.trafficCanary?.verdict ?? "") !== "";
-        if (!isPromoted) checkShare(cluster, share);
+        seen.isPromoted ||= (cluster.web.updateStatus?.trafficCanary?.verdict ?? "") !== "";
+        if (!seen.isPromoted) checkShare(cluster, share);
       };
       fake.afterRun = () => {
         check();
@@ -108,14 +112,14 @@ test("a traffic canary keeps to its share, keeps the baseline and single writers
       for (let round = 0; round < 12 && !isCompleted(cluster.web.updateStatus); round += 1) {
         const { updateStatus: status } = cluster.web;
         // A promoted release that cannot start fails like any other update.
-        if (isPromoted && release === "missing:1") return;
+        if (seen.isPromoted && release === "missing:1") return;
         if (isPaused(status))
           await perform(cluster, status.canary > 0 && status.reason !== "" ? "rollback" : "resume", 0);
         cluster.serve(20);
       }
       cluster.serve(10);
       assert.ok(isCompleted(cluster.web.updateStatus), cluster.web.updateStatus?.message);
-      assert.equal(cluster.images(), `${isPromoted ? release : OLD} `.repeat(fake.replicas(id)).trim());
+      assert.equal(cluster.images(), `${seen.isPromoted ? release : OLD} `.repeat(fake.replicas(id)).trim());
       if (isPerSlot) assert.equal(fake.running(id).at(-1)?.slot, fake.replicas(id), "no volume is left behind");
     }),
     { numRuns: 60 },
