@@ -20,12 +20,15 @@ export interface HaproxyProgram {
   readonly version: string;
 }
 
-/** Uses `path`, else the bundled HAProxy, else the host's. Throws FailedPrecondition if it is missing or unsuitable. */
+/** Returns `path`, else the bundled HAProxy, else the host's. */
+export function locateHaproxy(path: string | undefined): string | undefined {
+  const bundled = BUNDLED.map((name) => join(ROOT, name));
+  return path ?? bundled.find((file) => existsSync(file)) ?? findInstalled("haproxy", process.env);
+}
+
+/** Locates HAProxy. Throws FailedPrecondition if it is missing or unsuitable. */
 export async function findHaproxy(path: string | undefined, signal: AbortSignal): Promise<HaproxyProgram> {
-  const found =
-    path ??
-    BUNDLED.map((name) => join(ROOT, name)).find((file) => existsSync(file)) ??
-    findInstalled("haproxy", process.env);
+  const found = locateHaproxy(path);
   if (found === undefined) throw new SwarmError("FailedPrecondition", `HAProxy is not installed; ${FIX}`);
   if (!existsSync(found)) throw unusable(found, "it does not exist");
   const { stdout } = await promisify(execFile)(found, ["-vv"], { signal, timeout: CHECK_MS_MAX }).catch(

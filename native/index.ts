@@ -36,7 +36,7 @@ export { FileWorkers } from "./files/file-workers.ts";
 export type { FileChange } from "./files/layer-changes.ts";
 export type { PathInfo } from "./files/root-paths.ts";
 export { type RootView, viewRunning, viewStopped } from "./files/root-view.ts";
-export { findHaproxy } from "./haproxy.ts";
+export { findHaproxy, locateHaproxy } from "./haproxy.ts";
 export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
 export { NO_EGRESS_HOOK, lacksEgressHook } from "./network/egress-hook.ts";

@@ -41,11 +41,17 @@ export interface HaproxyProcess {
    * HAProxy's output goes to `stdout.log` and `stderr.log`, which are rotated.
    */
   readonly directory: string;
-  /** Lines for the `global` section that confine the workers. */
+  /**
+   * Lines for the `global` section that confine the workers. They also identify the binary, so that a daemon with a new
+   * one finds the adopted configuration outdated and reloads.
+   */
   readonly confinement: readonly string[];
   /** Whether a supervisor is running, possibly one that an earlier daemon started. */
   isRunning(): Promise<boolean>;
-  /** Starts HAProxy, or reloads it if it is running. Resolves once a new worker serves, or throws HAProxy's reason. */
+  /**
+   * Starts HAProxy, or reloads it if it is running. Resolves once a new worker serves, or throws HAProxy's reason.
+   * Check new ports first: if one is in use, the old worker refuses connections for two seconds.
+   */
   load(signal: AbortSignal): Promise<void>;
   /** Process IDs. The current worker changes with every reload or restart, and is undefined while there is none. */
   workers(signal: AbortSignal): Promise<{ readonly current: number | undefined; readonly old: readonly number[] }>;

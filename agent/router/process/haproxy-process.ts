@@ -1,18 +1,19 @@
 // Runs HAProxy in master-worker mode under a supervisor. All state is in one directory, so a new daemon adopts a running
 // HAProxy just by using it.
 
-import { chmod, mkdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import { existsSync, statSync } from "node:fs";
+import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { findHaproxy } from "../../../native/index.ts";
+import { findHaproxy, locateHaproxy } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { HaproxyProcess } from "../types.ts";
 import { MASTER_SOCKET, type Processes, parseProcesses, sendToMaster } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
-import { bindsOf, checkNewPorts } from "./ports.ts";
 import { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
 
 /** The workers' user and group. Neither Debian nor systemd assigns this ID, and it fits a 16-bit user namespace. */
@@ -22,8 +23,7 @@ export const JAIL = "jail";
 
 /** A link to the binary. Restarts and reloads execute it, so they follow a change of --haproxy. */
 const PROGRAM = "./haproxy";
-const CONFIGURATION = "haproxy.cfg";
-const COMMAND = [PROGRAM, "-W", "-S", `unix@${MASTER_SOCKET},mode,600`, "-f", CONFIGURATION];
+const COMMAND = [PROGRAM, "-W", "-S", `unix@${MASTER_SOCKET},mode,600`, "-f", "haproxy.cfg"];
 const POLL_MS = 20;
 const COMMAND_MS_MAX = 30_000;
 const LOAD_MS_MAX = 120_000;
@@ -49,13 +49,19 @@ export function openHaproxyProcess(options: HaproxyProcessOptions): HaproxyProce
 
 class SupervisedHaproxy implements HaproxyProcess {
   readonly directory: string;
-  readonly confinement: readonly string[] = [`chroot ${JAIL}`, `uid ${WORKER_ID}`, `gid ${WORKER_ID}`];
   readonly #options: HaproxyProcessOptions;
   readonly #lock = new KeyedLock();
+  #programId: string | undefined;
 
   constructor(options: HaproxyProcessOptions) {
     this.#options = options;
     this.directory = join(options.runDir, "router");
+  }
+
+  get confinement(): readonly string[] {
+    // Read once, because an upgrade replaces the files one by one before it restarts the daemon.
+    this.#programId ??= identify(locateHaproxy(this.#options.haproxyPath));
+    return [`chroot ${JAIL}`, `uid ${WORKER_ID}`, `gid ${WORKER_ID}`, `# program ${this.#programId}`];
   }
 
   isRunning(): Promise<boolean> {
@@ -125,8 +131,6 @@ class SupervisedHaproxy implements HaproxyProcess {
   }
 
   async #reload(before: Processes, signal: AbortSignal): Promise<void> {
-    if (before.current !== undefined)
-      await checkNewPorts(bindsOf(await readFile(join(this.directory, CONFIGURATION), "utf8")), before.current);
     const messages = await followMessages(this.directory);
     // The reload command reports no outcome in 2.6, and hangs when 3.0 is replaced by 2.6.
     signalProcess(before.master, "SIGUSR2");
@@ -177,6 +181,12 @@ class SupervisedHaproxy implements HaproxyProcess {
       while (signalSupervisor(this.directory, "kill")) await clock.sleep(POLL_MS, signal);
     });
   }
+}
+
+function identify(path: string | undefined): string {
+  if (path === undefined || !existsSync(path)) return "missing";
+  const { mtimeMs, size } = statSync(path);
+  return sha256Hex(`${path} ${size} ${mtimeMs}`).slice(0, 16);
 }
 
 async function prepareDirectory({

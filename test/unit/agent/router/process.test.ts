@@ -1,14 +1,17 @@
-// Reading HAProxy's version, process list, messages and listen addresses.
+// Reading HAProxy's version, process list and messages, and noticing a new binary.
 
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { openHaproxyProcess } from "../../../../agent/router/process/haproxy-process.ts";
 import { parseProcesses } from "../../../../agent/router/process/master-socket.ts";
 import { exitIn, followMessages, reasonIn } from "../../../../agent/router/process/messages.ts";
-import { bindsOf } from "../../../../agent/router/process/ports.ts";
+import type { HaproxyProcess } from "../../../../agent/router/types.ts";
 import { checkBuild } from "../../../../native/haproxy.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { createLogger } from "../../../../proto/base/log.ts";
 
 test("an HAProxy that is too old or lacks a feature is rejected", () => {
   const check = (description: string): string => checkBuild({ path: "/opt/h", description }).version;
@@ -47,23 +50,17 @@ test("only new messages give the reason, even across a rotation", async (t) => {
   assert.equal(exitIn(await messages()), "exited with status 1");
 });
 
-test("the TCP addresses of a configuration are found", () => {
-  const lines = [
-    ":80",
-    "10.0.0.1:443 ssl crt-list a",
-    ":::81 v4v6",
-    "[::]:82 v6only",
-    "ipv6@:83",
-    "unix@jail/a mode 666",
-  ];
-  assert.deepEqual(
-    bindsOf(lines.map((line) => `  bind ${line}\n`).join("")).map(({ host, port, ipv6Only }) => [host, port, ipv6Only]),
-    [
-      ["0.0.0.0", 80, false],
-      ["10.0.0.1", 443, false],
-      ["::", 81, false],
-      ["::", 82, true],
-      ["::", 83, false],
-    ],
-  );
+test("the configuration changes with the binary, once the daemon restarts", (t) => {
+  const runDir = mkdtempSync(join(tmpdir(), "tsswarm-program-"));
+  t.after(() => rmSync(runDir, { recursive: true }));
+  const haproxyPath = join(runDir, "haproxy");
+  const logger = createLogger({ component: "test", level: "error", now: () => 0, write: () => undefined });
+  const open = (): HaproxyProcess => openHaproxyProcess({ runDir, haproxyPath, clock: systemClock, logger });
+  appendFileSync(haproxyPath, "old");
+  const first = open();
+  const before = first.confinement;
+  assert.deepEqual(open().confinement, before);
+  appendFileSync(haproxyPath, "new");
+  assert.deepEqual(first.confinement, before);
+  assert.notDeepEqual(open().confinement, before);
 });
