@@ -107,7 +107,7 @@ const LAYERS: readonly Layer[] = [
     packages: NONE,
     forbidden: PURE,
   },
-  ...["orchestrator", "allocator", "scheduler"].map((name) => ({
+  ...["orchestrator", "allocator", "autoscale", "scheduler"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
     may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,

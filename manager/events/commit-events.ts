@@ -1,8 +1,10 @@
-// Derives the events of one log entry: one per changed object, plus one for an update's state change, a task moving
-// away from its data, or an election. Pure, so all managers report the same events, live or from history.
+// Derives the events of one log entry: one per changed object, plus one for an update's state change, a scaling
+// decision, a task moving away from its data, or an election. Pure, so all managers report the same events, live or from history.
 
 import { isHidden } from "../control/redact.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { equalValues } from "../../proto/base/equal.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import type { HistoricalCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { changedFields } from "./changed-fields.ts";
@@ -37,6 +39,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     if (isHidden(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
+    if (change.kind === "service") drafts.push(...scalingDecision(change));
     const turn = change.kind === "service" ? updateTransition(change) : undefined;
     if (turn !== undefined) drafts.push({ type: "update", id: change.object.id, ...turn });
   }
@@ -80,6 +83,15 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (state === undefined) return draft("update", changed);
   // Docker uses the action "update" for all node state changes.
   return draft(kind === "node" ? "update" : String(state), { ...changed, ...details });
+}
+
+function scalingDecision({ object, old }: ChangeOf<"service">): readonly Draft[] {
+  const { id, scaling, spec } = object;
+  if (scaling === undefined || old === undefined || equalValues(scaling, old.scaling)) return [];
+  const { from, reason, to } = scaling;
+  const about = { name: spec.name, service: spec.name, "service.id": id, stack: spec.labels[STACK_LABEL] };
+  const attributes = { ...about, "replicas.old": from, "replicas.new": to, reason };
+  return [{ type: "autoscale", action: to > from ? "scaled_up" : "scaled_down", id, attributes }];
 }
 
 function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly Draft[] {

@@ -13,6 +13,8 @@ import { AnnouncePass } from "../alerts/announce.ts";
 import { AlertPass } from "../alerts/alert-pass.ts";
 import { AllocatePass } from "../allocator/allocate.ts";
 import { CertificatePass } from "../certificates/pass.ts";
+import { Advisor } from "../autoscale/advisor.ts";
+import { AutoscalePass } from "../autoscale/autoscale-pass.ts";
 import { whyNoRollback } from "../control/services/rollback-checks.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { FileRollPass } from "../secrets/roll.ts";
@@ -45,6 +47,8 @@ import { HomePass } from "../volumes/home-pass.ts";
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
   readonly canaries?: CanaryObserver;
+  /** Without it, no service is scaled. */
+  readonly advisor?: Advisor;
 }
 
 /**
@@ -58,6 +62,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new CredentialsPass(newTaskId),
     new RestorePass(),
     new FileRollPass(newTaskId),
+    new AutoscalePass(deps.advisor ?? new Advisor()),
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
@@ -91,6 +96,7 @@ export interface ReconcileLoopOptions extends RollbackDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly advisor?: Advisor;
   readonly routerReports?: Pick<RouterReports, "subscribe">;
   /** For tests and the simulator: an exception in a pass stops the leader instead of discarding that pass's changes. */
   readonly strict: boolean;
@@ -112,6 +118,11 @@ export class ReconcileLoop {
 
   constructor(options: ReconcileLoopOptions) {
     this.#options = options;
+  }
+
+  /** Runs the passes although nothing was committed. */
+  wake(): void {
+    this.#wake.raise();
   }
 
   metrics(): readonly MetricFamily[] {

@@ -12,6 +12,7 @@ import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Alerts } from "../alerts/alerts.ts";
+import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
@@ -31,6 +32,7 @@ import { recordElection } from "../events/election.ts";
 import { shipEvents } from "../events/ship.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { History } from "../history/types.ts";
+import { Autoscaler } from "./autoscaler.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
@@ -73,6 +75,7 @@ export class LeaderServices {
   readonly #options: LeaderServicesOptions;
   readonly #leader: ReconcileLoop;
   readonly #imageCopier: ImageCopier;
+  readonly #autoscaler: Autoscaler;
   readonly #over: AbortController = new AbortController();
   /** Nodes with a join in progress. */
   readonly #joining = new Set<string>();
@@ -84,7 +87,9 @@ export class LeaderServices {
     this.#options = options;
     const whyImageIsLost: RollbackDeps["whyImageIsLost"] = (container) =>
       this.imageSources.locations.whyLost(container);
+    const advisor = new Advisor();
     this.#leader = new ReconcileLoop({
+      advisor,
       store,
       clock,
       random,
@@ -105,6 +110,10 @@ export class LeaderServices {
       ...{ store, streams, clock, random, logger: logger.child("images") },
       sources: this.imageSources,
     });
+    this.#autoscaler = new Autoscaler({
+      ...{ store, streams, clock, advisor, routers: this.dispatcher.routerReports },
+      wakePasses: () => this.#leader.wake(),
+    });
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,
       clock,
@@ -120,6 +129,7 @@ export class LeaderServices {
       programPorts: () => this.dispatcher.programPorts(),
       pathReports: () => this.dispatcher.pathReports(),
       routers: this.dispatcher.routerReports,
+      explainScaling: (view, service) => advisor.explain(view, service, clock.now()),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
       managerTags: () => this.imageSources.locations.managerTags(),
@@ -160,6 +170,7 @@ export class LeaderServices {
     group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
     group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
+    group.spawn((stop) => this.#autoscaler.run(stop));
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
     const issuer = new CertificateIssuer({

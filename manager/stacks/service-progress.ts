@@ -8,7 +8,7 @@ import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
-import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../proto/model/service/mode.ts";
+import { completionsOf, isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isServing } from "../../proto/model/task/state.ts";
 import { currentPlan } from "../../proto/model/service/update-plan.ts";
@@ -17,6 +17,7 @@ import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
 import { type Slot, isFinished, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -66,9 +67,10 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService): Servi
     slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
   const lastStart = latest(running, ({ current }) => current.runningAtMs);
   const hopeless = waiting.filter((slot) => hasFailedPermanently(slot, service));
-  const surplus = surplusOf(tx, service);
+  const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
+  const surplus = surplusOf(tx, service, replicas ?? 0);
   return {
-    wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0) - surplus,
+    wanted: isIdle ? 0 : (nodes?.size ?? replicas ?? completionsOf(spec) ?? 0) - surplus,
     fresh: fresh.length,
     ready: running.length + completed.length,
     completed: completed.length,
@@ -98,12 +100,12 @@ export function countText({ ready, wanted, completed }: ServiceProgress, { spec 
  * The replicas that the limit per node leaves no room for, even with every node up and active. They stay pending, and a
  * deployment does not wait for them.
  */
-function surplusOf(tx: ReadTx, service: NormalizedService): number {
+function surplusOf(tx: ReadTx, service: NormalizedService, replicas: number): number {
   const { placement } = service.spec.task;
   if (placement.maxReplicasPerNode === 0) return 0;
   const nodes = tx.nodes.all().filter((node) => hasRegistered(node) && meetsPlacement(node, placement));
   const room = placement.maxReplicasPerNode * nodes.length;
-  return room === 0 ? 0 : Math.max(0, (replicasOf(service.spec) ?? 0) - room);
+  return room === 0 ? 0 : Math.max(0, replicas - room);
 }
 
 /** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */

@@ -15,6 +15,7 @@ import {
   mountSourceForSlot,
   storageKindOf,
 } from "../../proto/model/volume/storage.ts";
+import { singleWriterMounts } from "../../proto/model/volume/sharing.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
@@ -31,7 +32,7 @@ export interface Writer {
 }
 
 export function earlierWriters(tx: ReadTx, service: NormalizedService, task: NormalizedTask): readonly Writer[] {
-  const mounts = exclusiveMounts(service.spec, task.spec.container.mounts);
+  const mounts = singleWriterMounts(service.spec, task.spec.container.mounts);
   if (mounts.length === 0) return [];
   return candidatesOf(tx, { service, task, mounts }).flatMap((other) => {
     const node = tx.nodes.get(other.nodeId);

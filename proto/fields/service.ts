@@ -59,7 +59,15 @@ const SERVICE_ROWS = {
   },
   endpoint: "nested",
   routes: { flag: "custom", docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
-  autoscale: { flag: "custom", docker: null, compose: "custom", pretty: "custom" },
+  autoscale: {
+    type: "autoscalePolicy",
+    flag: "--autoscale <string>",
+    help: 'Scale with the load per task ("min=2,max=20,requests=100", also cpu, memory, down-delay and idle), or "none"',
+    docker: "custom",
+    outputOnly: true,
+    compose: "custom",
+    pretty: "custom",
+  },
   // Docker's API derives it from the whole request.
   dockerForm: { flag: null, docker: null, compose: null, pretty: null },
 } as const;

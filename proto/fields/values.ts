@@ -16,11 +16,13 @@ import {
   UpdateConfig_Order as Order,
   type VolumePolicy,
 } from "../gen/specs.ts";
+import type { AutoscalePolicy } from "../gen/route-specs.ts";
 import { parseAffinity } from "../model/service/affinity.ts";
 import { parseCron } from "../parse/cron.ts";
 import { zoneOffset } from "../model/service/cron-next.ts";
 import { VOLUME_POLICIES } from "../model/volume/policy.ts";
 import * as forms from "./text-forms.ts";
+import { parseAutoscale, printAutoscale } from "./autoscale.ts";
 
 /** What each type is in a spec. */
 interface Values {
@@ -41,6 +43,7 @@ interface Values {
   platforms: readonly Platform[];
   disconnectPolicy: DisconnectPolicy;
   rebalancePolicy: RebalancePolicy;
+  autoscalePolicy: AutoscalePolicy;
   concurrency: Concurrency;
   endpointMode: EndpointMode;
   pidMode: NamespaceMode;
@@ -136,6 +139,7 @@ const TYPES: {
     check: ({ movesPerMinute = 1 }) => void parseInteger(String(movesPerMinute), "MOVES", forms.MOVES_PER_MINUTE),
     print: forms.printRebalance,
   },
+  autoscalePolicy: { parse: parseAutoscale, print: printAutoscale },
   concurrency: enumeration({ forbid: Concurrency.FORBID, replace: Concurrency.REPLACE, allow: Concurrency.ALLOW }),
   endpointMode: enumeration({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR }),
   pidMode: enumeration<NamespaceMode>({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST }),

@@ -2,6 +2,7 @@
 // cluster invariants are checked after every run.
 
 import assert from "node:assert/strict";
+import { Advisor } from "../../manager/autoscale/advisor.ts";
 import { PassRunner } from "../../manager/leader/pass-runner.ts";
 import { allCreateEvents } from "../../manager/leader/resync.ts";
 import { leaderPasses } from "../../manager/leader/reconcile-loop.ts";
@@ -62,6 +63,8 @@ export class FakeCluster {
   afterRun: (view: ReadTx) => void = () => undefined;
   /** Takes the routers' samples. A new leader has another. */
   canaries: CanaryObserver = new CanaryObserver();
+  /** The current leader's. It has no samples unless a test supplies them. */
+  advisor: Advisor = new Advisor();
   #runner: PassRunner;
   #ids = 0;
   #next: number | null = null;
@@ -79,6 +82,7 @@ export class FakeCluster {
 
   /** Switches to a new leader with no in-memory state. */
   newLeader(): void {
+    this.advisor = new Advisor();
     this.canaries = new CanaryObserver();
     this.#runner = this.#makeRunner();
     this.#runner.observe(allCreateEvents(this.view));
@@ -262,6 +266,7 @@ export class FakeCluster {
   #makeRunner(): PassRunner {
     const passes = leaderPasses(() => `task${String((this.#ids += 1)).padStart(21, "0")}`, undefined, {
       canaries: this.canaries,
+      advisor: this.advisor,
     });
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }

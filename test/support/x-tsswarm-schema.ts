@@ -1,8 +1,15 @@
 // Generates the JSON Schema of `x-tsswarm` for editors from the field table. It applies to a whole stack file and allows all other keys.
 
-import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES } from "../../deploy/docker/compose/schema/x-tsswarm.ts";
+import {
+  EXTENSION,
+  EXTENSION_SETTINGS,
+  NETWORK_ADDRESSES,
+  AUTOSCALE,
+  SHARED_VOLUMES,
+} from "../../deploy/docker/compose/schema/x-tsswarm.ts";
 import type { TypedRow } from "../../proto/fields/table.ts";
 import { type TypeName, rangeOf, typeOf } from "../../proto/fields/values.ts";
+import { AUTOSCALE_REPLICAS } from "../../proto/fields/autoscale.ts";
 
 const DURATION = String.raw`(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+)`;
 const VARIABLE = { $ref: "#/definitions/variable" };
@@ -30,6 +37,18 @@ const FORMS: Partial<Record<TypeName, (row: TypedRow) => readonly object[]>> = {
   disconnectPolicy: () => [{ enum: ["replace", "keep"] }, matching(`replace-after[ =]${DURATION}`)],
   rebalancePolicy: () => [{ enum: ["off", "auto"] }, matching(String.raw`auto=([1-9]\d{0,2}|1000)`)],
 };
+
+/** The type whose form each key of `autoscale` has. */
+const AUTOSCALE_TYPES: Readonly<Record<string, TypeName>> = {
+  min: "integer",
+  max: "integer",
+  requests: "cpus",
+  cpu: "cpus",
+  memory: "bytes",
+  down_delay: "duration",
+  idle: "duration",
+};
+const NO_COLUMNS = { flag: null, docker: null, compose: null, pretty: null } as const;
 
 function oneOrList(forms: readonly object[]): object {
   return { anyOf: [...forms, { type: "array", items: { anyOf: forms } }] };
@@ -76,6 +95,22 @@ export function xTsswarmSchema(): object {
     routes: {
       description: "Host names whose HTTP and HTTPS requests go to the service. The same as --route.",
       ...oneOrList(ROUTE_FORMS),
+    },
+    [AUTOSCALE]: {
+      description: "Scales the service with the load per task. The same as --autoscale.",
+      type: "object",
+      properties: Object.fromEntries(
+        Object.entries(AUTOSCALE_TYPES).map(([key, type]) => [
+          key,
+          settingSchema({ type, range: [key === "max" ? 1 : 0, AUTOSCALE_REPLICAS.max], ...NO_COLUMNS }),
+        ]),
+      ),
+      patternProperties: { "^x-": true },
+      additionalProperties: false,
+    },
+    [SHARED_VOLUMES]: {
+      description: "Volumes that several tasks may write to at once. The same as volume-shared in --mount.",
+      ...oneOrList([{ type: "string" }]),
     },
     [NETWORK_ADDRESSES]: {
       description: "Fixed addresses for the service's slots, in slot order, by network. The same as ip= in --network.",

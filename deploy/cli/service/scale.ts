@@ -1,6 +1,8 @@
 // `tsswarm service scale`: sets the number of replicas of one or more services.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { changeService } from "./change.ts";
@@ -26,6 +28,13 @@ export function parseScale(text: string): ScaleRequest {
   return { ref, replicas: parseIntegerFlag(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };
 }
 
+/** Rejects an autoscaled service even if it has that many replicas now, because they would not stay. */
+function scaledSpec(spec: NormalizedServiceSpec, replicas: number): NormalizedServiceSpec {
+  if (spec.autoscale !== undefined)
+    throw new SwarmError("FailedPrecondition", `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`);
+  return { ...spec, mode: withReplicas(spec.mode, replicas, WRONG_MODE) };
+}
+
 /** If one service cannot be scaled, the others are still scaled. */
 export async function scaleServices(
   context: Context,
@@ -36,7 +45,7 @@ export async function scaleServices(
   for (const { ref, replicas } of pairs.map(parseScale)) {
     try {
       const { service, warnings } = await changeService(context, ref, async ({ spec }) => ({
-        spec: { ...spec, mode: withReplicas(spec.mode, replicas, WRONG_MODE) },
+        spec: scaledSpec(spec, replicas),
         imageVolumes: replicas === 1 ? await imageVolumesOf(context, spec) : undefined,
       }));
       // A service with one replica uses its data exclusively, which can cause warnings.

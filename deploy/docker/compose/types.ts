@@ -62,7 +62,12 @@ export type Service = Mapping<
 
 /** The values of x-tsswarm, as written. */
 export type Extension = Named<
-  ExtensionScalar | readonly ExtensionScalar[] | readonly Route[] | Named<readonly ExtensionScalar[]> | undefined
+  | ExtensionScalar
+  | readonly ExtensionScalar[]
+  | readonly Route[]
+  | Named<readonly ExtensionScalar[]>
+  | Mapping<Record<string, ExtensionScalar>>
+  | undefined
 >;
 export type ExtensionScalar = string | number;
 export type Route =

@@ -37,6 +37,7 @@ export function readMount(given: Fields): Mount {
     volumeOptions: volume.object("DriverConfig").stringMap("Options"),
     volumeSubpath: volume.string("Subpath"),
     volumeStack: undefined,
+    volumeShared: undefined,
     image: type === IMAGE || subpath !== "" ? MountedImage.create({ subpath }) : undefined,
   };
 }

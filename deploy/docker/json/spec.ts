@@ -22,6 +22,7 @@ import {
   type Resources,
   type UpdateConfig,
 } from "../../../proto/gen/specs.ts";
+import type { AutoscalePolicy } from "../../../proto/gen/route-specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { protocolName } from "../../../proto/model/network/port.ts";
@@ -73,6 +74,7 @@ export function serviceSpecJson(spec: NormalizedServiceSpec): Json {
       rebalance?.automatic === true
         ? { Rebalance: compact({ Automatic: true, MovesPerMinute: rebalance.movesPerMinute }) }
         : {},
+    autoscale: spec.autoscale === undefined ? {} : { Autoscale: autoscaleJson(spec.autoscale) },
     endpoint: { EndpointSpec: endpointSpecJson(spec.endpoint) },
     routes: compact({ Routes: routesOf(spec).map(routeJson) }),
   });
@@ -135,6 +137,22 @@ function placementJson(placement: Placement): Json {
 function disconnectJson({ action, replaceAfterMs }: DisconnectPolicy): Readonly<Record<string, Json>> {
   if (action === DisconnectPolicy_Action.KEEP) return { OnDisconnect: { Action: "keep" } };
   return replaceAfterMs === 0 ? {} : { OnDisconnect: { Action: "replace", ReplaceAfter: replaceAfterMs * NS_PER_MS } };
+}
+
+/** A tsswarm extension. */
+function autoscaleJson(policy: AutoscalePolicy): Json {
+  const { downDelayMs = 0, idleMs = 0 } = policy;
+  return {
+    Min: policy.min,
+    Max: policy.max,
+    ...compact({
+      RequestsPerSecond: policy.requestsPerSecond,
+      NanoCPUs: policy.nanoCpus,
+      MemoryBytes: policy.memoryBytes,
+      DownDelay: downDelayMs * NS_PER_MS,
+      Idle: idleMs * NS_PER_MS,
+    }),
+  };
 }
 
 function containerJson(container: ContainerSpec): Json {

@@ -24,6 +24,7 @@ import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/ne
 import { checkedSpec, findService, warningsOf } from "../services/services.ts";
 import { withRequestedCanary } from "../services/traffic-canary.ts";
 import { withSpec } from "../services/update-service.ts";
+import { checkedScaling } from "../services/autoscale.ts";
 
 export interface PlanDeps {
   readonly store: Store;
@@ -45,7 +46,8 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const requested = withFileVersions(view, withKeptSettings(checkedSpec(request), before?.spec), before?.spec);
+  const kept = checkedScaling(withKeptSettings(checkedSpec(request), before?.spec), before?.spec);
+  const requested = withFileVersions(view, kept, before?.spec);
   const mounted = withEffectiveMounts(requested, { before: before?.spec, store: deps.store });
   const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)

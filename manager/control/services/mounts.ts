@@ -1,11 +1,13 @@
 // Decides the parts of an incoming spec's mounts that depend on the service's current spec, and that clients may not
-// know: which binds of Docker's paths are mapped, the digests of mounted images, and the stacks of volumes.
+// know: which binds of Docker's paths are mapped, the digests of mounted images, and the stacks and
+// sharing of volumes.
 
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { DOCKER_PATHS } from "../../../proto/model/features.ts";
 import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
+import { isShareable } from "../../../proto/model/volume/sharing.ts";
 import type { Store } from "../../store/store.ts";
 
 export function withEffectiveMounts(
@@ -18,7 +20,7 @@ export function withEffectiveMounts(
     : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
   return withMounts(
     requested,
-    mounts.map((mount) => withVolumeStack(withEarlierDigest(mount, before), before)),
+    mounts.map((mount) => withSharing(withVolumeStack(withEarlierDigest(mount, before), before), before)),
   );
 }
 
@@ -44,4 +46,18 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
   const earlier = Object.keys(mount.volumeOptions).length > 0 ? [] : earlierVolumeMounts(mount, before);
   const stack = mount.volumeStack ?? earlier[0]?.volumeStack;
   return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
+}
+
+/** Absent keeps the volume's current setting, and false is stored as absent. */
+function withSharing(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
+  if (mount.type !== Mount_Type.VOLUME) return mount;
+  const isShared = mount.volumeShared ?? earlierVolumeMounts(mount, before).some(isShareable);
+  return { ...mount, volumeShared: isShared ? true : undefined };
+}
+
+/** A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. */
+export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  const explicit = (mount: Mount): Mount =>
+    mount.type === Mount_Type.VOLUME ? { ...mount, volumeShared: isShareable(mount) } : mount;
+  return withMounts(spec, spec.task.container.mounts.map(explicit));
 }

@@ -7,6 +7,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "./image.ts";
 import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
+import { checkScalable } from "../validate/autoscale.ts";
 
 interface Rollback {
   readonly service: NormalizedService;
@@ -20,6 +21,7 @@ interface Rollback {
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
   const spec = resolveReferences(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
+  checkScalable(spec);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
 }

@@ -25,9 +25,10 @@ import {
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
-import { SERVICE_MODES, modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { SERVICE_MODES, modeOf } from "../../../proto/model/service/mode.ts";
 import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
+import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
@@ -49,6 +50,7 @@ import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
+import { autoscaleWarnings, checkedScaling } from "./autoscale.ts";
 import { compareText } from "../text.ts";
 import { validateServiceSpec } from "../validate/service.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -67,7 +69,7 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = withEffectiveMounts(withKeptSettings(checkedSpec(request), undefined), {
+  const requested = withEffectiveMounts(checkedScaling(withKeptSettings(checkedSpec(request), undefined), undefined), {
     before: undefined,
     store: deps.store,
   });
@@ -141,6 +143,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
   return [
     ...noEffectWarnings(view, spec),
     ...hostPortWarnings(spec),
+    ...autoscaleWarnings(spec),
     ...networkWarnings(view, spec),
     ...routeWarnings(view, spec),
     ...logWarnings(view, spec),
@@ -152,7 +155,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
 
 function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
   const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
-  const replicas = replicasOf(spec) ?? 0;
+  const replicas = peakReplicas(spec) ?? 0;
   if (fixed.length === 0 || replicas < 2) return [];
   const ports = shortList(
     fixed.map((port) => String(port.publishedPort)),

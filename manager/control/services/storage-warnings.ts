@@ -8,7 +8,8 @@ import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../.
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { shortImageName } from "../../../proto/model/image/service-image.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { exclusiveMounts, isOnFileServer, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { isOnFileServer, storageKindOf, isPerSlot, isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { isShareable, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkList, checkText } from "../validate/fields.ts";
 
@@ -21,7 +22,12 @@ export function storageWarnings(
   spec: NormalizedServiceSpec,
   imageVolumes: ImageVolumes | undefined,
 ): string[] {
-  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
+  return [
+    ...twoWriterWarnings(spec),
+    ...sharedStorageWarnings(view, spec),
+    ...separateCopyWarnings(view, spec),
+    ...anonymousWarnings(spec, imageVolumes),
+  ];
 }
 
 /** Throws InvalidArgument if the list or a path is too long. */
@@ -32,7 +38,7 @@ export function checkImageVolumes(volumes: ImageVolumes | undefined): void {
 }
 
 function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
-  const mounts = exclusiveMounts(spec);
+  const mounts = singleWriterMounts(spec);
   const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
   if (mounts.length === 0 || orders.length === 0) return [];
   return [
@@ -49,6 +55,18 @@ function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): strin
   return [
     `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
       "unless every node has the same storage there, use a named volume without a device, or pin the service with --constraint node.hostname==NODE",
+  ];
+}
+
+/** `volume-shared` permits several writers, but does not make a local volume reachable from other nodes. */
+function separateCopyWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  const mounts = spec.task.container.mounts.filter(
+    (mount) => isShareable(mount) && storageKindOf(mount) === "local" && !isPerSlot(mount),
+  );
+  if (mounts.length === 0 || isGlobal(spec) || isSingleReplica(spec) || isPinned(view, spec)) return [];
+  return [
+    `tasks on different nodes get separate copies of ${listed(mounts.map(mountTitle))}, despite volume-shared: ` +
+      "to share the data, use a volume on a file server, or pin the service with --constraint node.hostname==NODE",
   ];
 }
 

@@ -13,8 +13,7 @@ import { isRollback, isUpdateHeld } from "../../../proto/model/service/update-pl
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
-import { isShareable, unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
-import { exclusiveMounts } from "../../../proto/model/volume/storage.ts";
+import { unshareableVolumeError, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkCanaryBase } from "./rollback-checks.ts";
@@ -105,6 +104,6 @@ function sizeObstacle(service: NormalizedService, canary: TrafficCanary): string
       : undefined;
   if (isCanaryInPlace(service))
     return `with per-slot volumes or static addresses, the canary takes over a replica, and there is only one: scale to 2 or more first, or omit ${FLAG}`;
-  const source = exclusiveMounts(service.spec).find((mount) => !isShareable(mount))?.source ?? "";
+  const source = singleWriterMounts(service.spec)[0]?.source ?? "";
   return `its single replica must be the only writer of ${source}: mount that read-only, scale to 2 or more first, or omit ${FLAG}`;
 }

@@ -33,8 +33,8 @@ import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
+import { checkAgainstAutoscaler, checkedScaling, withTrialTask } from "./autoscale.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
-import { checkVersion } from "../versions.ts";
 
 const CANARY_MAX = 100_000;
 
@@ -63,24 +63,18 @@ export async function updateService(
   const found = findService(deps.store.view(), request.id);
   const { id } = found;
   const revisionId = newId(deps.random);
+  const ignored: string[] = [];
   await deps.store.update((tx) => {
     const service = findService(tx, id);
-    checkVersion({ found: service.meta.version, requested: request.version });
-    const change =
-      requested === undefined
-        ? rollbackChange(tx, service, request)
-        : forward(
-            withEffectiveDigest(
-              withEffectiveMounts(withKeptSettings(requested, service.spec), {
-                before: service.spec,
-                store: deps.store,
-              }),
-              {
-                before: service.spec,
-                isResolved: request.imageResolved === true,
-              },
-            ),
-          );
+    const { spec: before } = service;
+    const merged =
+      requested &&
+      withEffectiveDigest(withEffectiveMounts(withKeptSettings(requested, before), { before, store: deps.store }), {
+        before,
+        isResolved: request.imageResolved === true,
+      });
+    ignored.push(...checkAgainstAutoscaler(tx, service, { requested: merged, version: request.version }));
+    const change = merged === undefined ? rollbackChange(tx, service, request) : forward(merged);
     checkImmutable(service, change.spec, request);
     const spec = withSupportedDigest(
       tx,
@@ -105,6 +99,7 @@ export async function updateService(
   });
   const service = findService(deps.store.view(), id);
   const warnings = [
+    ...ignored,
     ...endedCanaryWarnings({ before: found, after: service }),
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
   ];
@@ -189,8 +184,9 @@ function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0
 function changedService(
   tx: TimedTx,
   service: NormalizedService,
-  { spec, isRollback, canary }: Change & { readonly canary: number },
+  { spec: requested, isRollback, canary }: Change & { readonly canary: number },
 ): NormalizedService {
+  const spec = checkedScaling(requested, service.spec);
   const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && hasSameSettings(spec, service.spec)) {
@@ -207,7 +203,7 @@ function changedService(
   return {
     ...service,
     // Reusing the unchanged task spec object lets existing tasks be compared by identity.
-    spec: sameTasks ? { ...spec, task } : spec,
+    spec: sameTasks ? { ...spec, task } : withTrialTask(spec),
     previousSpec,
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
     specVersion: sameTasks ? service.specVersion : service.specVersion + 1,

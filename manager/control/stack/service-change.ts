@@ -16,7 +16,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
-import { withEffectiveMounts } from "../services/mounts.ts";
+import { withEffectiveMounts, withExplicitSharing } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
 import { checkImageVolumes } from "../services/storage-warnings.ts";
 import { validateServiceSpec } from "../validate/service.ts";
@@ -25,6 +25,7 @@ import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
 import { resolveReferences } from "../services/references.ts";
+import { checkedScaling } from "../services/autoscale.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -36,8 +37,9 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack, store } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  const meant = withKeptSettings(labelled(requested.spec, stack), before?.spec);
-  validateServiceSpec(meant);
+  const kept = withKeptSettings(withExplicitSharing(labelled(requested.spec, stack)), before?.spec);
+  validateServiceSpec(kept);
+  const meant = checkedScaling(kept, before?.spec);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });

@@ -19,6 +19,7 @@ import {
   StepState,
   type NormalizedDeployment,
 } from "../../../proto/model/service/stack.ts";
+import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -67,7 +68,7 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const { tx } = writer;
   const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
-  if (now !== undefined && equalValues(now.spec, spec)) return now.id;
+  if (now !== undefined && equalValues(now.spec, withScaledCount(spec, now.spec))) return now.id;
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING);
   // The secrets that hold its certificates are restored later.

@@ -71,6 +71,7 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
         isSet(mount.volumeLabels) ||
         isSet(mount.volumeOptions) ||
         mount.volumeStack !== undefined ||
+        mount.volumeShared !== undefined ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],
   ];

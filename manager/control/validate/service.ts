@@ -20,6 +20,7 @@ import { checkRoutes } from "./routes.ts";
 import { checkTask } from "./task.ts";
 import { checkUpdateConfig } from "./update.ts";
 import { type Field, checkEnum, checkList, checkNumber, checkText, checkUnique, fieldError } from "./fields.ts";
+import { checkAutoscalePolicy } from "./autoscale.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX = 131_072;
@@ -38,6 +39,7 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkSpecLabels({ path: "labels", value: spec.labels });
   checkRanges(spec);
   checkMode(spec);
+  checkAutoscalePolicy(spec.autoscale);
   checkTask({ path: "task", value: spec.task });
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
   checkEndpointMode(spec);

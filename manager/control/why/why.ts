@@ -27,9 +27,11 @@ import { reasonFor } from "./reason.ts";
 export interface WhyDeps {
   readonly store: Store;
   readonly clock: Clock;
+  /** Only the leader's autoscaler knows a service's load. */
+  readonly explainScaling?: (view: ReadTx, service: NormalizedService) => readonly string[];
 }
 
-interface ReadDeps {
+interface ReadDeps extends Pick<WhyDeps, "explainScaling"> {
   readonly store: Pick<Store, "view">;
   readonly clock: Pick<Clock, "now" | "sleep">;
 }
@@ -71,7 +73,8 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
     };
   });
   const certificates = found.service === undefined ? [] : certificateNotes(view, found.service, now);
-  return { tasks, certificates, reason: found.service === undefined ? "" : reasonOf(found.service) };
+  const scaling = (found.service && deps.explainScaling?.(view, found.service)) ?? [];
+  return { tasks, certificates, scaling, reason: found.service === undefined ? "" : reasonOf(found.service) };
 }
 
 interface Found {

@@ -10,6 +10,7 @@ import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { type UpdateView, slotLabel } from "./view.ts";
@@ -141,7 +142,7 @@ export function rolledBack(service: NormalizedService, reason: string, { now, wh
     kind: "rollBack",
     service: {
       ...service,
-      spec,
+      spec: withScaledCount(spec, service.spec),
       previousSpec: undefined,
       workingSpec: undefined,
       specVersion: service.specVersion + 1,

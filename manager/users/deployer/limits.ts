@@ -8,12 +8,13 @@ import {
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { parseConstraint } from "../../../proto/model/service/constraint.ts";
-import { completionsOf, isJob, maxConcurrentOf, replicasOf, scheduleOf } from "../../../proto/model/service/mode.ts";
+import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import { activeDeploymentSteps, isOnDownNode, serviceLabelsOf } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";
@@ -145,7 +146,7 @@ export function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
   const onNodes = (): number =>
     Math.max(1, view.nodes.all().filter((node) => meetsPlacement(node, spec.task.placement)).length);
   const tasks =
-    concurrent === undefined ? (replicasOf(spec) ?? onNodes()) : Math.min(concurrent, completionsOf(spec) ?? 0);
+    concurrent === undefined ? (peakReplicas(spec) ?? onNodes()) : Math.min(concurrent, completionsOf(spec) ?? 0);
   if (isJob(spec)) return scheduleOf(spec)?.concurrency === CronSchedule_Concurrency.ALLOW ? tasks * RUNS_MAX : tasks;
   const surges = [spec.update, spec.rollback].map(updatePlanOf).map((plan) => (plan.startFirst ? plan.parallelism : 0));
   return tasks + Math.min(tasks, Math.max(...surges));

@@ -16,6 +16,7 @@ import type {
   TaskSpec,
   UpdateConfig,
 } from "../../../proto/gen/specs.ts";
+import type { AutoscalePolicy } from "../../../proto/gen/route-specs.ts";
 import { never } from "../../../proto/base/assert.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
@@ -81,7 +82,10 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
   routes: checkRoutes,
-  autoscale: (_, { review }) => review.adminOnly("autoscaling"),
+  autoscale: fields<AutoscalePolicy>({
+    ...{ min: "any", max: "any", downDelayMs: "any", idleMs: "any" },
+    ...{ requestsPerSecond: "any", nanoCpus: "any", memoryBytes: "any" },
+  }),
 };
 
 /** An anti-affinity also keeps the services that it selects off the task's node. */

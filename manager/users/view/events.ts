@@ -14,7 +14,7 @@ type Event = Pick<ClusterEvent, "type" | "action" | "attributes"> & { readonly s
 const words = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
 
 const CLUSTER_TYPES = words(`cluster leader node network secret config version volume_copy service revision update task
-  stack step`);
+  autoscale stack step`);
 
 /** Each may also appear with ".id", ".old" or ".new". */
 const CLUSTER_ATTRIBUTES = words(`name by changed stack service node secret config term number version image replicas
@@ -42,8 +42,8 @@ export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E
 }
 
 function visibleReason({ action, type }: Event, reason: string): string {
-  // Managers write these from names alone.
-  if (type === "node" || action === "volume_warning") return reason;
+  // Managers write these from names and numbers alone.
+  if (type === "node" || type === "autoscale" || action === "volume_warning") return reason;
   if (type !== "task") return progressText(reason);
   const state = Object.values(TaskState).find((each) => taskStateName(each) === action);
   return taskError(reason, state === undefined ? undefined : { state, message: "" });

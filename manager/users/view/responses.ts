@@ -111,7 +111,7 @@ function why(reader: Reader): Mask<Control.WhyResponse> {
       return shown.status.state < TaskState.ASSIGNED ? reason : reasonFor(view, shown, nowMs);
     },
   });
-  return maskOf<Control.WhyResponse>()(["certificates"], {
+  return maskOf<Control.WhyResponse>()(["certificates", "scaling"], {
     tasks: each(whyTask),
     reason: (reason, { tasks }) => {
       const service = view.services.get(tasks[0]?.task?.serviceId ?? "");

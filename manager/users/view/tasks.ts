@@ -17,7 +17,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
     spec: serviceSpec,
     previousSpec: serviceSpec,
     workingSpec: serviceSpec,
-    scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason"], {}),
+    scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason", "revision", "sinceVersion"], {}),
     updateStatus: maskOf<Objects.UpdateStatus>()(
       ["state", "startedAtMs", "completedAtMs", "failedSlots", "forgivenSlots", "canary"],
       {

@@ -5,8 +5,8 @@ import type { NormalizedService, NormalizedTaskSpec } from "../objects.ts";
 import { replicasOf } from "../service/mode.ts";
 import { isCompleted, isRollback } from "../service/update-plan.ts";
 import { workingSpecOf } from "../service/working-spec.ts";
-import { isShareable } from "../volume/sharing.ts";
-import { dataMountsOf, exclusiveMounts, isPerSlot } from "../volume/storage.ts";
+import { dataMountsOf, isPerSlot } from "../volume/storage.ts";
+import { singleWriterMounts } from "../volume/sharing.ts";
 
 /**
  * Whether the canary must take over existing slots. In an extra slot it would lack its static address, or write to a
@@ -32,7 +32,7 @@ export function canaryTaskCount(
   // Without the tolerance, 7% of 100 would round up to 8.
   const count = Math.max(tasks, Math.ceil(share * replicas - 1e-9));
   if (isCanaryInPlace(service)) return Math.max(0, Math.min(count, replicas - 1));
-  return exclusiveMounts(service.spec).every(isShareable) ? Math.min(count, replicas) : 0;
+  return singleWriterMounts(service.spec).length === 0 ? Math.min(count, replicas) : 0;
 }
 
 /** The slots that the service may have beyond its replicas. After a promotion, they last until the update completes. */

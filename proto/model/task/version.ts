@@ -62,8 +62,9 @@ export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): 
   return a === b || equalValues(comparable(a), comparable(b));
 }
 
-/** The driver options of attachments have no effect, so they are no reason to replace a task. */
+/** The driver options of attachments and `volume-shared` do not affect a task, so they are no reason to replace it. */
 function comparable(spec: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
-  return { ...spec, networks, placement: undefined };
+  const mounts = spec.container.mounts.map((mount) => ({ ...mount, volumeShared: undefined }));
+  return { ...spec, container: { ...spec.container, mounts }, networks, placement: undefined };
 }

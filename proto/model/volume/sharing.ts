@@ -3,7 +3,7 @@
 
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
-import { dataMountsOf, isPerSlot } from "./storage.ts";
+import { dataMountsOf, exclusiveMounts, isPerSlot } from "./storage.ts";
 
 /** The writable named volumes that are neither per slot nor per task, and are not declared shareable. */
 export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">): readonly Mount[] {
@@ -14,6 +14,11 @@ export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">
 
 export function isShareable({ volumeShared }: Mount): boolean {
   return volumeShared === true;
+}
+
+/** The exclusive mounts for which a task must wait until no other can write to them. */
+export function singleWriterMounts(spec: NormalizedServiceSpec, mounts?: readonly Mount[]): readonly Mount[] {
+  return exclusiveMounts(spec, mounts).filter((mount) => !isShareable(mount));
 }
 
 /** Says why the service must not run extra tasks for `setting`, such as "--canary-traffic". Undefined if it may. */

@@ -4,7 +4,8 @@
 import { isSwarmError } from "../../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../../gen/specs.ts";
 import type { NormalizedCluster, NormalizedServiceSpec } from "../objects.ts";
-import { isGlobal, replicasOf } from "../service/mode.ts";
+import { isGlobal } from "../service/mode.ts";
+import { peakReplicas } from "../service/autoscale.ts";
 import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
 
 /**
@@ -49,9 +50,9 @@ function isPerTask(source: string): boolean {
   return templateFieldsOf(source).some((field) => field === "Task.ID" || field === "Task.Name");
 }
 
-/** Includes a service scaled to 0, which is usually scaled back to 1. */
+/** Includes a service scaled to 0, which is usually scaled back to 1, but not one that can autoscale above 1. */
 export function isSingleReplica(spec: NormalizedServiceSpec): boolean {
-  return (replicasOf(spec) ?? Infinity) <= 1;
+  return (peakReplicas(spec) ?? Infinity) <= 1;
 }
 
 /**

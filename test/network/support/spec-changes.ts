@@ -61,6 +61,7 @@ export function specChanges(facts: LabFacts): readonly Change[] {
     ...placementChanges(facts),
     ...policyChanges(),
     ...refusedChanges(),
+    ...autoscaleChanges(),
     ...networkChanges(),
   ];
 }
@@ -68,6 +69,17 @@ export function specChanges(facts: LabFacts): readonly Change[] {
 /** One change for each value, of the field of that name after the prefix. */
 function each(prefix: string, values: Values): readonly Change[] {
   return Object.entries(values).map(([name, value]) => ({ path: `${prefix}${name}`, value }));
+}
+
+/** The range ends at two replicas, so later changes find the usual number. */
+function autoscaleChanges(): readonly Change[] {
+  const withoutRoute = { routes: { routes: [] } };
+  return [
+    { path: "autoscale.max", value: 3, with: { "autoscale.min": 1, "autoscale.nanoCpus": 4e9 } },
+    ...each("autoscale.", { min: 2, max: 2, nanoCpus: 2e9, memoryBytes: 1_024 * MIB, downDelayMs: 60_000 }),
+    { path: "autoscale.requestsPerSecond", value: 100, with: withoutRoute, isRefused: true },
+    { path: "autoscale.idleMs", value: 60_000, with: { ...withoutRoute, "autoscale.min": 0 }, isRefused: true },
+  ];
 }
 
 function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
@@ -157,7 +169,13 @@ function mountChanges({ digests, directory }: LabFacts): readonly Change[] {
     ...each(bind, { readOnly: true, bindPropagation: "private", bindCreateSrc: true, bindNonRecursive: true }),
     ...each(bind, { bindReadOnlyNonRecursive: true, bindMapped: true }),
     { path: `${volume}type`, value: Mount_Type.VOLUME, with: { [`${volume}target`]: "/data" } },
-    ...each(volume, { volumeNoCopy: true, volumeLabels: { use: "test" }, volumeDriver: "local", volumeStack: "shop" }),
+    ...each(volume, {
+      volumeNoCopy: true,
+      volumeLabels: { use: "test" },
+      volumeDriver: "local",
+      volumeStack: "shop",
+      volumeShared: true,
+    }),
     {
       path: `${volume}volumeOptions`,
       value: { type: "none", o: "bind", device: directory },

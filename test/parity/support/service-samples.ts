@@ -106,6 +106,14 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "service.onDisconnect": sample("--on-disconnect - x-tsswarm.on_disconnect", "replace-after=10m", "never"),
   "service.onVolumeUnavailable": sample("--on-volume-unavailable - x-tsswarm.on_volume_unavailable", "empty", "move"),
   "service.minAvailable": sample("--min-available - x-tsswarm.min_available", 0, 100_001),
+  "service.autoscale": sample(
+    "--autoscale - x-tsswarm.autoscale",
+    {
+      cli: "min=2,max=5,cpu=0.5,memory=64m,down-delay=1m",
+      stack: { min: 2, max: 5, cpu: 0.5, memory: "64m", down_delay: "1m" },
+    },
+    { cli: "min=6,max=5,cpu=1", stack: { min: 6, max: 5, cpu: 1 } },
+  ),
   "service.rebalance": sample("--rebalance - x-tsswarm.rebalance", "auto=3", "auto=0"),
 
   "mode.replicas": sample("--replicas Mode.Replicated.Replicas deploy.replicas", 0, 100_001),

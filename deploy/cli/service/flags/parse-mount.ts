@@ -52,6 +52,7 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   "volume-driver": (draft, { value }) => void (draft.volumeDriver = value ?? ""),
   "volume-opt": (draft, field) => void (draft.volumeOptions = { ...draft.volumeOptions, ...pair(field) }),
   "volume-subpath": (draft, { value }) => void (draft.volumeSubpath = value ?? ""),
+  "volume-shared": (draft, { key, value }) => void (draft.volumeShared = flag(key, value)),
   "tmpfs-size": (draft, { value }) => void (draft.tmpfsSizeBytes = parseBytes(value ?? "")),
   "tmpfs-mode": (draft, { value }) => void (draft.tmpfsMode = octal(value ?? "")),
   "tmpfs-opt": (draft, { value }) => void (draft.tmpfsOptions = [...draft.tmpfsOptions, value ?? ""]),

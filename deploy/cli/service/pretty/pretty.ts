@@ -6,6 +6,7 @@ import { ENDPOINT, SERVICE } from "../../../../proto/fields/service.ts";
 import { printDisconnect, printRebalance } from "../../../../proto/fields/text-forms.ts";
 import { UPDATE } from "../../../../proto/fields/update.ts";
 import { typeOf } from "../../../../proto/fields/values.ts";
+import { printAutoscale } from "../../../../proto/fields/autoscale.ts";
 import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { type ClusterSpec, PortConfig_PublishMode, type UpdateConfig } from "../../../../proto/gen/specs.ts";
 import { type EffectivePolicy, effectivePolicy } from "../../../../proto/model/service/effective-policy.ts";
@@ -19,6 +20,7 @@ import {
   updatePlanOf,
   updateStateName,
 } from "../../../../proto/model/service/update-plan.ts";
+import { scalingText } from "../../../../proto/model/service/autoscale.ts";
 import { setsVolumePolicy } from "../../../../proto/model/volume/policy.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../../proto/model/routes/text.ts";
@@ -51,12 +53,21 @@ export function serviceSections(service: NormalizedService, nowMs: number, clust
       ["Drain order", real.drainOrder ?? ""],
     ],
     rebalance: rebalance?.automatic === true ? [["Rebalance", printRebalance(rebalance)]] : [],
+    autoscale: autoscaleSections(service, nowMs),
     endpoint: endpointSections(service),
     routes: [["Routes", routesOf(spec).map(printRoute)]],
   });
   const order =
-    "name labels mode placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";
+    "name labels mode autoscale placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";
   return [["ID", service.id], ...ordered({ ...lines, ...taskLines(spec) }, order)];
+}
+
+function autoscaleSections({ scaling, spec }: NormalizedService, nowMs: number): readonly Section[] {
+  if (spec.autoscale === undefined) return [];
+  return [
+    ["Autoscale", printAutoscale(spec.autoscale)],
+    [" Last scaled", scaling === undefined ? "" : scalingText(scaling, nowMs)],
+  ];
 }
 
 function updateStatusSections({ updateStatus }: NormalizedService, nowMs: number): readonly Section[] {

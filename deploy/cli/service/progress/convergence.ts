@@ -14,6 +14,7 @@ import {
   skippedSlots,
   stoppedByFailures,
 } from "../../../../proto/model/service/update-plan.ts";
+import { awaitedReplicas } from "../../../../proto/model/service/autoscale.ts";
 import { isStandby, volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
 import { jobProgress } from "./convergence-job.ts";
 import {
@@ -65,7 +66,7 @@ export function serviceProgress(
 function wantedTasks(service: NormalizedService, tasks: readonly NormalizedTask[]): number {
   const canary = pendingCanary(service.updateStatus);
   if (canary !== undefined) return canaryTaskCount(service, canary);
-  return (replicasOf(service.spec) ?? desiredNodeCount(tasks)) + extraCanarySlots(service);
+  return (awaitedReplicas(service.spec, tasks) ?? desiredNodeCount(tasks)) + extraCanarySlots(service);
 }
 
 /** Counts the nodes that should have a task, of any spec version. */

@@ -5,6 +5,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { parseAddress } from "../../../../proto/base/ip.ts";
 import { type Setting, settings } from "../../../../proto/fields/sections.ts";
 import { typeOf } from "../../../../proto/fields/values.ts";
+import { AUTOSCALE_KEYS } from "../../../../proto/fields/autoscale.ts";
 import { withErrorContext } from "../location.ts";
 import type { Extension, ExtensionScalar } from "../types.ts";
 import { type Field, type Reader, fields, named, requireCompose, oneOrList, pathOf, fieldError } from "./field.ts";
@@ -15,6 +16,11 @@ export const EXTENSION = "x-tsswarm";
 
 /** This key has no row. It belongs to the items of `networks`, and is the `ip=` option of --network. */
 export const NETWORK_ADDRESSES = "network_addresses";
+
+/** A mapping with the keys of --autoscale. */
+export const AUTOSCALE = "autoscale";
+/** The volumes that get the `volume-shared` option of --mount. */
+export const SHARED_VOLUMES = "shared_volumes";
 
 /** Each `name` is the key within x-tsswarm. */
 export const EXTENSION_SETTINGS: readonly Setting[] = settings("compose")
@@ -54,6 +60,15 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
       return [setting.name, typeOf(setting.row).isList === true ? oneOrList(read) : read];
     }),
   ),
+  [AUTOSCALE]: fields(
+    Object.fromEntries(
+      Object.entries(AUTOSCALE_KEYS).map(([key, parse]) => [
+        key.replace("-", "_"),
+        scalar((written) => parse(String(written))),
+      ]),
+    ),
+  ),
+  [SHARED_VOLUMES]: oneOrList(text),
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
   routes,
 };

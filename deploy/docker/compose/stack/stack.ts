@@ -25,6 +25,7 @@ import { routeListOf } from "./routes.ts";
 import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
 import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
+import { autoscaleOf } from "./scaling.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -97,6 +98,7 @@ function serviceSpec(
     // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
     endpoint: endpointOf(service, scope),
+    autoscale: autoscaleOf(service),
     routes: routeListOf(service, scope),
     ...updatesOf(isJob ? {} : service),
   });

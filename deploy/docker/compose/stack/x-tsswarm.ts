@@ -7,6 +7,7 @@ import { networksOf } from "../schema/model.ts";
 import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES, parseSetting } from "../schema/x-tsswarm.ts";
 import type { ExtensionScalar, Service } from "../types.ts";
 import { type StackScope, fullName } from "./scope.ts";
+import { withSharedVolumes } from "./scaling.ts";
 
 /** Throws SwarmError, naming the file and the line, for a setting that this service cannot have. */
 export function withExtension(spec: NormalizedServiceSpec, service: Service, scope: StackScope): NormalizedServiceSpec {
@@ -23,7 +24,7 @@ export function withExtension(spec: NormalizedServiceSpec, service: Service, sco
       const value = type.isList === true ? fromItems(row, distinct) : items[0];
       return withErrorContext(locationOf(extension, name), EXTENSION, () => setting.set(before, value, name));
     },
-    withAddresses(spec, service, scope),
+    withAddresses(withSharedVolumes(spec, service, scope), service, scope),
   );
 }
 

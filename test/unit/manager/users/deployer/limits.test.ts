@@ -23,6 +23,7 @@ const COUNTS: readonly (readonly [string, number, Fields])[] = [
     8,
     { ...replicas(4), rollback: { order: UpdateConfig_Order.START_FIRST, parallelism: 0 } },
   ],
+  ["an autoscaling maximum", 7, { ...replicas(1), autoscale: { min: 1, max: 7, nanoCpus: 1e9 } }],
   ["a global service", 3, { mode: { $case: "global", value: {} } }],
   ["a global job", 3, { mode: { $case: "globalJob", value: {} } }],
   ["a job", 2, job({ totalCompletions: 50, maxConcurrent: 2 })],

@@ -1,0 +1,60 @@
+// How requests that change a service coexist with the autoscaler, which writes the same object.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { withReplicaCount, withScaledCount, FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
+import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { checkScalable } from "../validate/autoscale.ts";
+import { checkVersion } from "../versions.ts";
+
+/** Returns the spec to store in place of `current`. Throws InvalidArgument if it cannot be scaled as it specifies. */
+export function checkedScaling(
+  spec: NormalizedServiceSpec,
+  current: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  checkScalable(spec);
+  return withScaledCount(spec, current);
+}
+
+/** A service that is stopped while idle starts one task of a new version, so that the user sees whether it runs. */
+export function withTrialTask(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  return spec.autoscale !== undefined && replicasOf(spec) === 0 ? withReplicaCount(spec, 1) : spec;
+}
+
+/**
+ * Throws OutOfSequence for a stale version, unless only the autoscaler has changed the spec since then and the request
+ * leaves the number of replicas to it. Throws FailedPrecondition for a request that changes only that number. Returns a
+ * warning if the number may not be what the user expects. `requested` is undefined for a rollback.
+ */
+export function checkAgainstAutoscaler(
+  view: ReadTx,
+  service: NormalizedService,
+  { requested, version }: { readonly requested: NormalizedServiceSpec | undefined; readonly version: number },
+): readonly string[] {
+  const { meta, revision, scaling, spec } = service;
+  const staysScaled = spec.autoscale !== undefined && (requested ?? spec).autoscale !== undefined;
+  const setsCount = staysScaled && requested !== undefined && replicasOf(requested) !== replicasOf(spec);
+  const setsOnlyCount = setsCount && hasSameSettings({ ...requested, mode: spec.mode }, spec);
+  const sinceVersion = scaling?.revision === revision ? scaling.sinceVersion : 0;
+  const isOnlyScaled = sinceVersion > 0 && version >= sinceVersion && version <= view.version;
+  if (version !== meta.version && isOnlyScaled && staysScaled && !setsOnlyCount) return [];
+  checkVersion({ found: meta.version, requested: version });
+  const message = `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`;
+  if (setsOnlyCount) throw new SwarmError("FailedPrecondition", message);
+  if (spec.autoscale !== undefined && !staysScaled && replicasOf(requested ?? spec) === 0)
+    return [`service ${spec.name} has no replicas, and requests no longer start it: set --replicas to run it`];
+  return setsCount ? [`the number of replicas is ignored, because ${message}`] : [];
+}
+
+/** Warns about settings that do not work as the user may expect. */
+export function autoscaleWarnings({ autoscale: policy, endpoint, task }: NormalizedServiceSpec): readonly string[] {
+  if (policy === undefined) return [];
+  const unreachable = (["nanoCpus", "memoryBytes"] as const)
+    .filter((key) => task.limits[key] > 0 && policy[key] >= task.limits[key])
+    .map((key) => (key === "nanoCpus" ? "cpu" : "memory"))
+    .map((key) => `the autoscaling target for ${key} is not below the task's limit, so it never adds a replica`);
+  if (policy.min > 0 || endpoint.ports.length === 0) return unreachable;
+  return [...unreachable, "with min=0, connections to published ports neither start the service nor keep it running"];
+}
