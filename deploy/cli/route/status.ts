@@ -10,7 +10,6 @@ import {
 } from "../../../proto/gen/routes.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { ROUTES } from "../../../proto/model/routes/features.ts";
-import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 
@@ -31,11 +30,14 @@ export interface Routing {
 /** No IDs mean all routes. */
 export async function fetchRouting(context: Context, serviceIds: readonly string[]): Promise<Routing> {
   const control = await context.control();
-  const pages = collectPages(control.listRoutes({ serviceIds }, { signal: context.signal }));
-  const { config, routers, routes } = await pages.catch(async (error: unknown) => {
-    if (isSwarmError(error, "FailedPrecondition")) await checkDaemonSupports(context, ROUTES);
-    throw error;
-  });
+  const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: context.signal })).catch(
+    async (error: unknown) => {
+      if (isSwarmError(error, "FailedPrecondition")) await checkDaemonSupports(context, ROUTES);
+      throw error;
+    },
+  );
+  const { config, routers = [] } = pages[0] ?? {};
+  const routes = pages.flatMap((page) => page.routes);
   const sites = routes.flatMap((route) => sitesOf({ ...route, config: route.config ?? RouteConfig.create() }, config));
   return { sites: sites.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)), routers };
 }

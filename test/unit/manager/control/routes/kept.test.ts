@@ -1,0 +1,82 @@
+// Routes, autoscaling and router settings survive clients that do not know them, and do not disturb older releases.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { changedSpec } from "../../../../../deploy/daemon/http/swarm/changed-spec.ts";
+import { Fields } from "../../../../../deploy/docker/json/fields.ts";
+import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
+import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
+import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
+import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import { VersionResponse } from "../../../../../proto/gen/local.ts";
+import { AutoscalePolicy, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
+import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { RouteCluster } from "../../../../support/route-cluster.ts";
+import { runCommand } from "../../../../support/run-command.ts";
+import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
+
+test("absent settings are kept, empty ones are removed, and a rollback restores either", async () => {
+  const cluster = new RouteCluster();
+  const update = async (change: Partial<ServiceSpec>): Promise<void> => {
+    const { id, meta, spec } = cluster.service("a");
+    const request = UpdateServiceRequest.create({ id, version: meta.version });
+    await cluster.control.updateService({ ...request, spec: { ...spec, ...change } }, LOCAL);
+  };
+  const stored = (): readonly unknown[] => {
+    const { autoscale, routes } = cluster.service("a").spec;
+    return [routes?.routes.length, autoscale?.max];
+  };
+  await cluster.accepts("service create --name a web:1");
+  await cluster.accepts("service update --route-add x.test:80 a");
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(stored(), [undefined, undefined]);
+  await cluster.accepts("service rollback -d a");
+  await update({ autoscale: AutoscalePolicy.create({ min: 1, max: 3, requestsPerSecond: 10 }) });
+  await update({ labels: { old: "client" }, routes: undefined, autoscale: undefined });
+  assert.deepEqual(stored(), [1, 3]);
+  const { spec } = cluster.service("a");
+  const requested = readServiceSpec(Fields.of({ ...apiSpecJson(spec), Labels: {}, Routes: undefined }));
+  await update(changedSpec({ requested, stored: spec }));
+  assert.deepEqual([cluster.service("a").spec.labels, ...stored()], [{}, 1, 3]);
+  await update({ routes: { routes: [] }, autoscale: AutoscalePolicy.create() });
+  assert.deepEqual(stored(), [undefined, undefined]);
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(stored(), [1, 3]);
+});
+
+test("router settings are kept if absent, and removed once every flag is undone", async () => {
+  const cluster = new RouteCluster();
+  const stored = (): RouterConfig | undefined => cluster.fake.view.clusters.all()[0]?.spec.router;
+  await cluster.rejects("swarm update --router-proxy-protocol", /only from trusted proxies/);
+  await cluster.accepts("swarm update --router-trusted-proxy-add 10.1.1.1/8 --router-proxy-protocol");
+  await cluster.accepts("swarm update --router-http-port 81 --router-constraint-add node.ip==10.0.0.0/8");
+  const { meta, spec } = await cluster.control.getCluster({}, LOCAL);
+  assert.ok(meta && spec);
+  const request = UpdateClusterRequest.create({ version: meta.version });
+  await cluster.control.updateCluster({ ...request, spec: { ...spec, router: undefined } }, LOCAL);
+  const constraints = ["node.ip==10.0.0.0/8"];
+  assert.deepEqual(stored(), {
+    ...RouterConfig.create({ httpPort: 81, proxyProtocol: true }),
+    ...{ constraints, trustedProxies: ["10.0.0.0/8"] },
+  });
+  await cluster.rejects("swarm update --router-trusted-proxy-rm 10.0.0.1", /no trusted proxy 10\.0\.0\.1/);
+  await cluster.accepts("swarm update --router-trusted-proxy-rm 10.0.0.0/8 --router-proxy-protocol=false");
+  await cluster.accepts("swarm update --router-http-port 80 --router-constraint-rm node.ip==10.0.0.0/8");
+  assert.equal(stored(), undefined);
+});
+
+test("an older leader or daemon is an error only if the request has routes", async () => {
+  const leader = { addr: "10.0.0.1:2377", version: "0.2.0", level: 2 };
+  const deploying = (file: string) => (): void =>
+    checkLeaderSupports({ name: "deployStack", request: { part: shop(file).spec } }, leader);
+  deploying(web())();
+  assert.throws(deploying(web("x-tsswarm: {routes: 'x.test:80'}")), /a route needs every manager at tsswarm 0\.3\.0/);
+  const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
+  for (const line of [
+    "service create --route a:1 web",
+    "swarm init --router-access-log",
+    "swarm update --router-access-log",
+  ])
+    assert.match((await runCommand(line.split(" "), { local })).err, /needs tsswarm 0\.3\.0 or later/, line);
+});

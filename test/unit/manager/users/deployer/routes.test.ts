@@ -1,0 +1,72 @@
+// A deployer may route only granted hosts, with secrets that it may use.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FileKind } from "../../../../../proto/gen/files.ts";
+import { FileSpec } from "../../../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
+import { parseRoute } from "../../../../../proto/model/routes/text.ts";
+import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { certificateFor } from "../../../../support/route-cluster.ts";
+import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
+import { BANK, Bench, SHOP, assertDenied, service } from "./support/bench.ts";
+
+function routed(text: string, more: object = {}): NormalizedServiceSpec {
+  return service({}, {}, { routes: { routes: [parseRoute(text)] }, ...more });
+}
+
+test("host grants are normalized like routes", () => {
+  assert.equal(normalizeGrant("host=*.Bücher.example./api/"), "host=*.xn--bcher-kva.example/api");
+  for (const value of ["shop*", "*.com", "a.test:80", "10.0.0.1", "a.test/*", "", "a.test,b.test"])
+    assert.throws(() => normalizeGrant(`host=${value}`), /expected a host name/, value);
+});
+
+test("a grant covers its host, one label of its wildcard, and the paths below its own", async () => {
+  const bench = await Bench.open();
+  await bench.create(service());
+  await assertDenied(bench.update(routed("a.test:80")), /the route a\.test requires the grant host=a\.test/);
+  bench.allow("host=a.test", "host=*.b.test", "host=c.test/shop");
+  for (const text of ["a.test:80", "a.test/x:80,tls=internal", "x.b.test:80", "*.b.test:80", "c.test/shop/cart:80"])
+    await bench.update(routed(text));
+  for (const [text, needed] of [
+    ["a.test:80,host=d.test", "d.test"],
+    ["*.a.test:80", "*.a.test"],
+    ["a.test.example:80", "a.test.example"],
+    ["b.test:80", "b.test"],
+    ["x.y.b.test:80", "x.y.b.test"],
+    ["*.y.b.test:80", "*.y.b.test"],
+    ["c.test:80", "c.test"],
+    ["c.test/shopping:80", "c.test/shopping"],
+    ["c.test/shop:80,tls=internal", "c.test"],
+  ] as const)
+    await assertDenied(bench.update(routed(text)), new RegExp(`the grant host=${RegExp.escape(needed)}\n`));
+  await assertDenied(bench.submit(shop(web("x-tsswarm: {routes: 'd.test:80'}")).spec), /grant host=d\.test/);
+});
+
+test("omitting the routes or rolling back does not get around a removed grant", async () => {
+  const bench = await Bench.open();
+  await bench.createAsAdmin(routed("a.test:80"));
+  await assertDenied(bench.update(service({ image: "web:2" })), /grant host=a\.test/);
+  await bench.update(service({}, {}, { routes: { routes: [] } }));
+  await assertDenied(bench.update(service(), { rollbackTo: 0 }), /grant host=a\.test/);
+});
+
+test("a certificate needs a usable secret, and replacing it needs the routes that it serves", async () => {
+  const bench = await Bench.open();
+  const [first, second] = await Promise.all([1, 2].map(() => certificateFor("a.test", "b.test")));
+  for (const [name, labels] of Object.entries({ shop_tls: SHOP, bank_tls: BANK })) {
+    const spec = { ...FileSpec.create({ name }), labels };
+    await bench.control.createFile({ kind: FileKind.SECRET, spec, data: Buffer.from(first ?? "") }, LOCAL);
+  }
+  bench.allow("host=a.test");
+  await assertDenied(bench.create(routed("a.test:80,cert=bank_tls")), /grant secret=bank_tls/);
+  await assertDenied(bench.create(routed("a.test:80,cert=shop_tls,key=BANK_TLS")), /grant secret=bank_tls/);
+  await bench.create(routed("a.test:80,cert=shop_tls"));
+  await bench.createAsAdmin(routed("b.test:80,cert=shop_tls", { name: "bank_web", labels: BANK }));
+  const file = `${web("x-tsswarm: {routes: 'a.test:80,cert=tls'}")}secrets: {tls: {file: ./tls}}`;
+  await assertDenied(
+    bench.submit(shop({ "compose.yml": file, tls: second ?? "" }).spec),
+    /used by route b\.test of service bank_web: it belongs to stack bank/,
+  );
+});
