@@ -1,5 +1,7 @@
 // The interfaces between the network table, the router and the HAProxy process.
 
+import type { Clock } from "../../proto/base/clock.ts";
+import type { Logger } from "../../proto/base/log.ts";
 import type { EndpointEntry } from "../../proto/gen/networks.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry, RouterReport, TrafficSample } from "../../proto/gen/routes.ts";
 
@@ -19,6 +21,16 @@ export type SendReport = (report: RouterReport, signal: AbortSignal) => Promise<
 
 /** Called after each measurement. `serviceNames` is keyed by ID, and has every routed service. */
 export type TrafficListener = (samples: readonly TrafficSample[], serviceNames: ReadonlyMap<string, string>) => void;
+
+export interface RouterOptions {
+  readonly process: HaproxyProcess;
+  readonly report: SendReport;
+  readonly onTraffic?: TrafficListener | undefined;
+  /** Default: every IPv4 and IPv6 address. */
+  readonly listenAddresses?: readonly string[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
 
 export interface Router {
   /**

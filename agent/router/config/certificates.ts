@@ -1,0 +1,45 @@
+// Converts certificate entries to the files that HAProxy loads.
+
+import { X509Certificate, createPrivateKey } from "node:crypto";
+import { errorText } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import type { CertificateEntry } from "../../../proto/gen/routes.ts";
+import { UnsafeEntry, checked, perEntry } from "./tokens.ts";
+
+export const CERTIFICATE_DIRECTORY = "certificates";
+export const CERTIFICATE_LIST = "certificates.list";
+/** A command must fit HAProxy's 16 KiB buffer, less the 1 KiB that it reserves. */
+const PEM_BYTES_MAX = 15_000;
+
+export interface CertificateFile {
+  /** Depends on the content, so a file never changes. */
+  readonly path: string;
+  readonly host: string;
+  readonly pem: string;
+}
+
+/** Encodes the chain and key again, which drops comments and the blank lines that would end a command. */
+export const certificateFile = perEntry((entry: CertificateEntry): CertificateFile => {
+  const host = checked("host", entry.host);
+  const pem = encode(entry);
+  if (pem.length > PEM_BYTES_MAX)
+    throw new UnsafeEntry(`its chain and key are larger than ${PEM_BYTES_MAX} bytes; use a shorter chain`);
+  return { path: `${CERTIFICATE_DIRECTORY}/${sha256Hex(`${host}\n${pem}`).slice(0, 32)}.pem`, host, pem };
+});
+
+/** The host is an SNI filter, so other names in the certificate are ignored. */
+export function listLine({ host, path }: CertificateFile): string {
+  return `${path} ${host}`;
+}
+
+function encode({ chainPem, keyPem }: CertificateEntry): string {
+  try {
+    const blocks = chainPem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+    const chain = blocks.map((block) => new X509Certificate(block.replace(/\s*\n\s*/g, "\n")));
+    const key = createPrivateKey(keyPem.replace(/\s*\n\s*/g, "\n"));
+    if (chain[0]?.checkPrivateKey(key) !== true) throw new Error("the key does not belong to the first certificate");
+    return [...chain, key.export({ type: "pkcs8", format: "pem" })].map((part) => `${part.toString().trim()}\n`).join("");
+  } catch (error) {
+    throw new UnsafeEntry(`invalid chain or key (${errorText(error)}); replace the certificate`);
+  }
+}

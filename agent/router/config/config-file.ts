@@ -1,0 +1,159 @@
+// Renders haproxy.cfg.
+
+import { availableParallelism } from "node:os";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
+import { CERTIFICATE_LIST } from "./certificates.ts";
+import { HOLD_FILE, HOLD_SCRIPT } from "./hold.ts";
+import type { Plan } from "./plan.ts";
+import { frontendRules } from "./rules.ts";
+import type { Ports, Settings } from "./settings.ts";
+
+export const CONFIG_FILE = "haproxy.cfg";
+export const JAIL = "jail";
+const THREADS_MAX = 8;
+const SCHEMES = ["http", "https"];
+
+/** What a worker was started with. It reports this as its description. */
+export interface Layout extends Ports {
+  /** Of everything that only a reload can change, except the number of backends. */
+  readonly digest: string;
+  readonly backendCount: number;
+}
+
+export function backendName(index: number): string {
+  return `b${index}`;
+}
+
+export function layoutOf(settings: Settings, backendCount: number): Layout {
+  const digest = sha256Hex([...globals(settings), ...proxies(settings), HOLD_SCRIPT].join("\n")).slice(0, 16);
+  return { digest, backendCount, httpPort: settings.httpPort, httpsPort: settings.httpsPort };
+}
+
+/** Parses the response to `show info`. */
+export function parseLayout(info: string): Layout | undefined {
+  const [, digest, count, http, https] = /^description: (\w+) (\d+) (\d+) (\d+)$/im.exec(info) ?? [];
+  if (digest === undefined) return undefined;
+  return { digest, backendCount: Number(count), httpPort: Number(http), httpsPort: Number(https) };
+}
+
+export function renderConfig(settings: Settings, layout: Layout, plan: Pick<Plan, "backends">): string {
+  const lines = [
+    ...globals(settings),
+    `  nbthread ${Math.min(availableParallelism(), THREADS_MAX)}`,
+    `  description ${layout.digest} ${layout.backendCount} ${layout.httpPort} ${layout.httpsPort}`,
+    ...proxies(settings),
+  ];
+  for (let index = 0; index < layout.backendCount; index++) {
+    const name = backendName(index);
+    lines.push(`backend ${name}`, "  use-server %[var(txn.server)] if { var(txn.server) -m found }");
+    for (const server of plan.backends.get(name)?.servers ?? [])
+      lines.push(`  server ${server.name} ${server.definition} weight ${server.weight}${server.enabled ? "" : " disabled"}`);
+  }
+  return `${lines.join("\n")}\n`;
+}
+
+function section(title: string, lines: readonly string[]): string[] {
+  return [title, ...lines.map((line) => `  ${line}`)];
+}
+
+function globals({ confinement }: Settings): string[] {
+  return section("global", [
+    ...confinement,
+    "fd-hard-limit 100000",
+    // With SO_REUSEPORT, another program's port would be shared without an error.
+    "noreuseport",
+    "hard-stop-after 24h",
+    "mworker-max-reloads 50",
+    "ssl-default-bind-options ssl-min-ver TLSv1.2",
+    "ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20",
+    "ssl-load-extra-files none",
+    `lua-load ${HOLD_FILE}`,
+  ]);
+}
+
+function proxies(settings: Settings): string[] {
+  return [
+    ...section("defaults", DEFAULTS),
+    ...section("frontend web", [
+      ...listeners(settings),
+      ...(settings.accessLog ? ACCESS_LOG : []),
+      ...frontendRules(settings),
+    ]),
+    ...section("backend next", NEXT),
+    ...section("backend requests", ["stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0"]),
+    ...section("backend held", ["stick-table type string len 15 size 100k expire 10s store conn_cur"]),
+    ...section("backend latency", [`stick-table type string len 150 size 100k store gpc(${LATENCY_BOUNDS_MS.length + 1})`]),
+  ];
+}
+
+function listeners({ addresses, httpPort, httpsPort }: Settings): string[] {
+  return [
+    ...addresses.flatMap((address) => {
+      const family = address.includes(":") ? " v6only" : "";
+      return [
+        `bind ${address}:${httpPort}${family}`,
+        `bind ${address}:${httpsPort}${family} ssl crt-list ${CERTIFICATE_LIST} strict-sni alpn h2,http/1.1`,
+      ];
+    }),
+    // Only root and the workers can enter the directory.
+    ...SCHEMES.map((scheme) => `bind unix@${JAIL}/${scheme}.sock mode 666 accept-proxy name next-${scheme}`),
+  ];
+}
+
+const DEFAULTS = [
+  "mode http",
+  "balance roundrobin",
+  "timeout connect 2s",
+  "timeout http-request 30s",
+  "timeout http-keep-alive 2m",
+  "timeout client 15m",
+  "timeout client-fin 30s",
+  "timeout server 1h",
+  "timeout tunnel 1h",
+  "retries 3",
+  "retry-on conn-failure empty-response",
+  "option redispatch 1",
+  "option abortonclose",
+  "option http-no-delay",
+  "option idle-close-on-response",
+];
+
+/** The socket tells the current worker the scheme, and the PROXY protocol the client. gRPC needs HTTP/2 on every hop. */
+const NEXT = [
+  "http-reuse never",
+  "retry-on conn-failure",
+  "no option redispatch",
+  "acl tls ssl_fc",
+  "acl tls so_name -m str next-https",
+  "acl h2 fc_http_major eq 2",
+  "use-server https-h2 if tls h2",
+  "use-server https if tls",
+  "use-server http-h2 if h2",
+  "use-server http if TRUE",
+  ...SCHEMES.flatMap((scheme) => [
+    `server ${scheme} unix@/${scheme}.sock send-proxy-v2`,
+    `server ${scheme}-h2 unix@/${scheme}.sock send-proxy-v2 proto h2`,
+  ]),
+];
+
+/** One JSON object for each request. Query strings are left out, because they often hold credentials. */
+const ACCESS_LOG = [
+  "log stdout len 4096 format raw local0",
+  "option dontlognull",
+  "http-request set-log-level silent if { stopping }",
+  `log-format '{${[
+    '"time":"%[date,utime(%Y-%m-%dT%H:%M:%SZ)]"',
+    '"client":"%[var(txn.client)]"',
+    '"peer":"%ci"',
+    '"scheme":"%[var(txn.scheme)]"',
+    '"method":"%[capture.req.method,json(utf8s)]"',
+    '"host":"%[var(txn.host),json(utf8s)]"',
+    '"path":"%[var(txn.path),bytes(0,512),json(utf8s)]"',
+    '"status":%ST',
+    '"bytes":%B',
+    '"ms":%Ta',
+    '"task":"%[srv_name,field(2,.)]"',
+    '"termination":"%ts"',
+  ].join(",")}}'`,
+];

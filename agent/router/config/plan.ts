@@ -1,0 +1,150 @@
+// Computes what HAProxy should serve for a table. Unsafe entries are left out and listed as problems.
+
+import { printCidr } from "../../../proto/base/ip.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import { RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
+import type { RouteEntry } from "../../../proto/gen/routes.ts";
+import type { RoutingTable } from "../types.ts";
+import { type CertificateFile, certificateFile } from "./certificates.ts";
+import { FLAGS, type Maps, SHARE_UNITS, allowKeys, emptyMaps, printRoute, routeKey } from "./maps.ts";
+import { type Server, type Target, targetsOf } from "./servers.ts";
+import { UnsafeEntry, attempt, checked, checkedRange, perEntry } from "./tokens.ts";
+
+export interface Backend {
+  readonly route: RouteEntry;
+  readonly servers: readonly Server[];
+}
+
+export interface Plan {
+  /** By name. Spare backends are not listed. */
+  readonly backends: ReadonlyMap<string, Backend>;
+  readonly maps: Maps;
+  /** By path. */
+  readonly certificates: ReadonlyMap<string, CertificateFile>;
+  readonly problems: readonly string[];
+}
+
+export interface PlanInput {
+  readonly table: RoutingTable;
+  readonly draining: boolean;
+  /** Returns the backend for a route's identity, or undefined if there is none left. */
+  readonly backendFor: (identity: string) => string | undefined;
+}
+
+interface Route {
+  /** Stands for the route's ID. */
+  readonly identity: string;
+  readonly hosts: readonly string[];
+  readonly path: string;
+  /** Depends on the ranges, so that a route changes from one complete list to another. */
+  readonly allowList: string;
+  readonly allowKeys: readonly string[];
+}
+
+const routeOf = perEntry(({ config, id, serviceId }: RouteEntry): Route => {
+  const ranges = (config?.allow ?? []).map(checkedRange);
+  const allowList = ranges.length === 0 ? "-" : sha256Hex(ranges.map(printCidr).join()).slice(0, 24);
+  return {
+    identity: sha256Hex(`${serviceId} ${id}`).slice(0, 24),
+    hosts: (config?.hosts ?? []).map((host) => checked("host", host)),
+    path: checked("path", config?.path ?? ""),
+    allowList,
+    allowKeys: ranges.flatMap((range) => allowKeys(allowList, range)),
+  };
+});
+
+export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
+  const problems: string[] = [];
+  const maps = emptyMaps();
+  const backends = new Map<string, Backend>();
+  const targets = targetsByRoute(table, problems);
+  const secured = new Set([...table.certificates.values()].flatMap((one) => (one.chainPem === "" ? [] : one.host)));
+  for (const entry of table.routes.values()) {
+    const route = routeOf(entry);
+    if (route instanceof UnsafeEntry) {
+      problems.push(`cannot serve a route of service ${entry.serviceName}: ${route.message}`);
+      continue;
+    }
+    const backend = backendFor(route.identity);
+    if (backend === undefined) continue;
+    const { canaries, servers, share } = balance(entry, targets.get(entry.id) ?? []);
+    backends.set(backend, { route: entry, servers });
+    for (const [index, { name }] of canaries.entries()) maps.servers.set(`${backend}:${index}`, name);
+    if (entry.config?.sticky === true)
+      for (const { cookie, enabled, name } of servers) if (enabled) maps.servers.set(`${backend}:${cookie}`, name);
+    for (const key of route.allowKeys) maps.allow.set(key, "1");
+    for (const host of route.hosts) {
+      const flags = [
+        redirects(entry, secured.has(host)) ? FLAGS.redirect : "",
+        route.allowKeys.length > 0 ? FLAGS.allowList : "",
+        entry.config?.sticky === true ? FLAGS.sticky : "",
+        canaries.length > 0 ? FLAGS.canary : "",
+        entry.holdsRequests ? FLAGS.hold : "",
+      ].join("");
+      const { allowList, identity, path } = route;
+      const value = { backend, identity, flags: flags === "" ? "-" : flags, allowList, share, canaries: canaries.length };
+      maps.routes.set(routeKey({ host, path }), printRoute(value, path));
+    }
+  }
+  if (draining) maps.state.set("draining", "1");
+  return { backends, maps, certificates: planCertificates(table, maps, problems), problems };
+}
+
+function redirects({ config }: RouteEntry, hasCertificate: boolean): boolean {
+  if (config?.http === RouteConfig_Http.HTTP_REDIRECT) return true;
+  return hasCertificate && config?.http === RouteConfig_Http.HTTP_AUTO && config.tls !== RouteConfig_Tls.TLS_NONE;
+}
+
+/** Weights of 0 to 256 cannot express every share, so canaries have no weight and rules send them their requests. */
+function balance(
+  { canaryShare }: RouteEntry,
+  targets: readonly Target[],
+): { readonly servers: readonly (Server & Target)[]; readonly canaries: readonly Target[]; readonly share: number } {
+  const serving = targets.filter(({ endpoint }) => endpoint.serving);
+  const isSplit = canaryShare > 0 && serving.some(({ endpoint }) => !endpoint.canary);
+  const canaries = isSplit ? serving.filter(({ endpoint }) => endpoint.canary) : [];
+  const servers = targets.map((target) => ({
+    ...target,
+    enabled: target.endpoint.serving,
+    weight: isSplit && target.endpoint.canary ? 0 : 1,
+  }));
+  const share = canaries.length === 0 ? 0 : Math.max(1, Math.round(Math.min(canaryShare, 1) * SHARE_UNITS));
+  return { servers, canaries, share };
+}
+
+function targetsByRoute(table: RoutingTable, problems: string[]): Map<string, Target[]> {
+  const byRoute = new Map<string, Target[]>();
+  for (const endpoint of table.endpoints.values()) {
+    if (endpoint.http === undefined) continue;
+    const targets = targetsOf(endpoint);
+    if (targets instanceof UnsafeEntry) {
+      problems.push(`cannot route to task ${endpoint.name}: ${targets.message}`);
+      continue;
+    }
+    for (const target of targets) {
+      const list = byRoute.get(target.routeId) ?? [];
+      if (target.networkId !== table.ingressNetworkId || list.at(-1)?.name === target.name) continue;
+      list.push(target);
+      byRoute.set(target.routeId, list);
+    }
+  }
+  return byRoute;
+}
+
+function planCertificates(table: RoutingTable, maps: Maps, problems: string[]): Map<string, CertificateFile> {
+  const files = new Map<string, CertificateFile>();
+  for (const entry of table.certificates.values()) {
+    if (entry.challengeToken !== "") {
+      const result = attempt(() => {
+        const key = `${checked("host", entry.host)}:${checked("token", entry.challengeToken)}`;
+        return maps.challenges.set(key, checked("challenge response", entry.challengeResponse));
+      });
+      if (result instanceof UnsafeEntry) problems.push(`cannot serve the challenge for ${entry.host}: ${result.message}`);
+    }
+    if (entry.chainPem === "") continue;
+    const file = certificateFile(entry);
+    if (file instanceof UnsafeEntry) problems.push(`cannot serve the certificate for ${entry.host}: ${file.message}`);
+    else files.set(file.path, file);
+  }
+  return files;
+}

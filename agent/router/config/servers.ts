@@ -1,0 +1,51 @@
+// Converts endpoints to HAProxy servers. A server's name identifies its task, so that statistics can be read from any
+// worker, even one that an earlier daemon configured.
+
+import { printAddress } from "../../../proto/base/ip.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import type { EndpointEntry } from "../../../proto/gen/networks.ts";
+import { RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
+import { checked, checkedAddress, checkedPort, perEntry } from "./tokens.ts";
+
+export interface ServerState {
+  readonly enabled: boolean;
+  /** 0 for a canary, which gets only the requests that name it. */
+  readonly weight: number;
+}
+
+export interface Server extends ServerState {
+  readonly name: string;
+  /** The address and options, which never change for a name. */
+  readonly definition: string;
+}
+
+export interface Target extends Pick<Server, "name" | "definition"> {
+  readonly routeId: string;
+  readonly networkId: string;
+  /** The value of a sticky cookie. It is the same on every router. */
+  readonly cookie: string;
+  readonly endpoint: EndpointEntry;
+}
+
+/** HAProxy 2.6 reuses no connections of a server added at run time without these. */
+const POOL = "pool-max-conn -1 pool-purge-delay 2s";
+
+/** One target for each of the endpoint's routes and addresses. */
+export const targetsOf = perEntry((endpoint: EndpointEntry): readonly Target[] => {
+  const task = `${checked("id", endpoint.serviceId)}.${checked("id", endpoint.taskId)}`;
+  return (endpoint.http?.targets ?? []).flatMap(({ port, protocol, route }) =>
+    endpoint.addresses.flatMap(({ address, networkId }) => {
+      const ip = checkedAddress(address);
+      if (ip.bits !== 32) return [];
+      const h2 = protocol === RouteConfig_Protocol.PROTOCOL_H2C ? " proto h2" : "";
+      const definition = `${printAddress(ip)}:${checkedPort(port)} ${POOL}${h2}`;
+      const cookie = sha256Hex(`${task} ${route} ${definition}`).slice(0, 16);
+      return [{ name: `${task}.${cookie}`, definition, routeId: route, networkId, cookie, endpoint }];
+    }),
+  );
+});
+
+export function taskOf(serverName: string): { readonly serviceId: string; readonly taskId: string } {
+  const [serviceId = "", taskId = ""] = serverName.split(".");
+  return { serviceId, taskId };
+}

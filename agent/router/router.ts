@@ -1,0 +1,76 @@
+// The router's entry point. It loads the rest only once this node has routes to serve.
+
+import { AssertionError } from "../../proto/base/assert.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { Serving } from "./serving.ts";
+import type { Router, RouterOptions, RoutingTable } from "./types.ts";
+
+const RETRY_MS = 5_000;
+
+export function openRouter(options: RouterOptions): Router {
+  return new LazyRouter(options);
+}
+
+class LazyRouter implements Router {
+  readonly #options: RouterOptions;
+  readonly #changed = new Notifier();
+  readonly #abort = new AbortController();
+  #table: RoutingTable | undefined;
+  #serving: Serving | undefined;
+  #running: Promise<void> | undefined;
+  /** An earlier daemon may have left HAProxy or its files behind. */
+  #mayExist = true;
+
+  constructor(options: RouterOptions) {
+    this.#options = options;
+  }
+
+  update(table: RoutingTable): void {
+    this.#table = table;
+    this.#changed.raise();
+    // Only a bug rejects this promise, which then ends the daemon.
+    this.#running ??= this.#run(this.#abort.signal);
+  }
+
+  async drain(signal: AbortSignal): Promise<void> {
+    await this.#serving?.drain(signal);
+  }
+
+  async stop({ remove }: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    this.#abort.abort();
+    await this.#running;
+    await this.#serving?.close();
+    if (remove) await this.#options.process.stop(signal);
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await this.#changed.wait(signal);
+        await this.#follow(signal);
+      } catch (error) {
+        if (error instanceof AssertionError) throw error;
+        if (this.#abort.signal.aborted) return;
+        this.#options.logger.warn(`cannot start or stop the router: ${errorText(error)}`);
+        // An abort ends the loop.
+        await this.#options.clock.sleep(RETRY_MS, signal).catch(() => undefined);
+        this.#changed.raise();
+      }
+    }
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    const table = this.#table;
+    if (table?.router !== undefined) {
+      this.#mayExist = true;
+      this.#serving ??= new (await import("./serving.ts")).Serving(this.#options, table);
+      this.#serving.update(table);
+    } else if (this.#mayExist) {
+      await this.#serving?.close();
+      this.#serving = undefined;
+      await this.#options.process.stop(signal);
+      this.#mayExist = false;
+    }
+  }
+}

@@ -1,0 +1,75 @@
+// Turns one worker's counters into traffic samples. It reads servers only in backends that had requests.
+
+import type { TrafficSample } from "../../../proto/gen/routes.ts";
+import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
+import type { Plan } from "../config/plan.ts";
+import { taskOf } from "../config/servers.ts";
+import type { Worker } from "../runtime/worker.ts";
+import { type Row, SINGLE_QUERIES_MAX, type ServerCounters, readServers, readTable } from "./statistics.ts";
+
+const BUCKETS = Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, index) => `gpc${index}`);
+
+export class WorkerMeter {
+  #requests: ReadonlyMap<string, Row> = new Map();
+  readonly #servers = new Map<string, ServerCounters>();
+  readonly #latencies = new Map<string, Row>();
+
+  isIdle(server: string): boolean {
+    return (this.#servers.get(server)?.open ?? 0) === 0;
+  }
+
+  /** A deleted server's counters start at zero if it is added again. */
+  forget(server: string): void {
+    this.#servers.delete(server);
+    this.#latencies.delete(server);
+  }
+
+  /** Returns the traffic since the last call, or since the worker started. A task can have several samples. */
+  async measure(worker: Worker, plan: Pick<Plan, "backends">): Promise<TrafficSample[]> {
+    const requests = await readTable(worker, ["requests"]);
+    const active = new Set<string>();
+    for (const [backend, row] of requests) {
+      const before = this.#requests.get(backend);
+      if (row["http_req_cnt"] !== before?.["http_req_cnt"] || row["conn_cur"] !== 0) active.add(backend);
+    }
+    for (const [backend, row] of this.#requests) if (row["conn_cur"] !== 0) active.add(backend);
+    for (const { backend, open } of this.#servers.values()) if (open > 0) active.add(backend);
+    const servers = await readServers(worker, active);
+    const answered = [...servers].filter(([name, now]) => now.responses !== (this.#servers.get(name)?.responses ?? 0));
+    const selections = answered.length > SINGLE_QUERIES_MAX ? ["latency"] : answered.map(([name]) => `latency key ${name}`);
+    const latencies = await readTable(worker, selections);
+
+    const samples = [...servers].map(([name, now]) => this.#serverSample(name, now, latencies.get(name)));
+    for (const backend of active) {
+      const serviceId = plan.backends.get(backend)?.route.serviceId ?? "";
+      const unserved = increase(requests.get(backend)?.["gpc0"], this.#requests.get(backend)?.["gpc0"]);
+      if (serviceId !== "")
+        samples.push({ serviceId, taskId: "", requests: unserved, errors: unserved, open: 0, latencyCounts: [] });
+    }
+    this.#requests = requests;
+    return samples;
+  }
+
+  #serverSample(name: string, now: ServerCounters, latency: Row | undefined): TrafficSample {
+    const before = this.#servers.get(name);
+    const added = (counter: Exclude<keyof ServerCounters, "backend">): number => increase(now[counter], before?.[counter]);
+    const previous = this.#latencies.get(name);
+    this.#servers.set(name, now);
+    if (latency !== undefined) this.#latencies.set(name, latency);
+    // HAProxy 3.0 counts some resets twice, but no more attempts can have failed than have ended.
+    const ended = Math.max(0, added("attempts") - now.open + (before?.open ?? 0));
+    const broken = Math.min(added("brokenResponses"), ended);
+    return {
+      ...taskOf(name),
+      requests: added("attempts"),
+      errors: added("serverErrors") + added("failedAttempts") + broken,
+      open: now.open,
+      latencyCounts: latency === undefined ? [] : BUCKETS.map((bucket) => increase(latency[bucket], previous?.[bucket])),
+    };
+  }
+}
+
+/** A counter that went down has been reset. */
+function increase(now = 0, before = 0): number {
+  return now >= before ? now - before : now;
+}
