@@ -41,7 +41,9 @@ export class Reporter {
       const next = { ...this.#status, ...this.#measurement };
       this.#measurement = NOT_MEASURED;
       try {
-        await withDeadline({ clock, ms: SEND_MS_MAX, what: "a router's report", parent }, (signal) => report(next, signal));
+        await withDeadline({ clock, ms: SEND_MS_MAX, what: "a router's report", parent }, (signal) =>
+          report(next, signal),
+        );
       } catch (error) {
         if (parent.aborted || error instanceof AssertionError) throw error;
         // The status is sent again within a second. Traffic is not, because the leader may have counted it.

@@ -105,7 +105,8 @@ export class Serving {
     // A new HAProxy counts from zero. An adopted one's first measurement is only the baseline.
     if (pids.current === undefined) this.#measuredAtMs ??= clock.monotonicMs();
     let applied = this.#applied;
-    const isCurrent = applied?.table === table && applied.pid === pids.current && this.#isDrainApplied === isShuttingDown;
+    const isCurrent =
+      applied?.table === table && applied.pid === pids.current && this.#isDrainApplied === isShuttingDown;
     if (applied === undefined || !isCurrent || (isTick && applied.obstacle !== undefined)) {
       const draining = isShuttingDown || table.router?.draining === true;
       applied = { ...(await this.#reconciler.apply({ table, draining }, pids.current, signal)), table };
@@ -131,7 +132,8 @@ export class Serving {
     }
     this.#report(status, await this.#measure(workers, applied, held));
     const meter = this.#meter.of(workers.current);
-    for (const name of await this.#reconciler.deleteRetired((server) => meter.isIdle(server), signal)) meter.forget(name);
+    for (const name of await this.#reconciler.deleteRetired((server) => meter.isIdle(server), signal))
+      meter.forget(name);
   }
 
   async #measure(workers: Workers, { plan }: Applied, held: ReadonlyMap<string, number>): Promise<Measurement> {

@@ -38,7 +38,9 @@ function encode({ chainPem, keyPem }: CertificateEntry): string {
     const chain = blocks.map((block) => new X509Certificate(block.replace(/\s*\n\s*/g, "\n")));
     const key = createPrivateKey(keyPem.replace(/\s*\n\s*/g, "\n"));
     if (chain[0]?.checkPrivateKey(key) !== true) throw new Error("the key does not belong to the first certificate");
-    return [...chain, key.export({ type: "pkcs8", format: "pem" })].map((part) => `${part.toString().trim()}\n`).join("");
+    return [...chain, key.export({ type: "pkcs8", format: "pem" })]
+      .map((part) => `${part.toString().trim()}\n`)
+      .join("");
   } catch (error) {
     throw new UnsafeEntry(`invalid chain or key (${errorText(error)}); replace the certificate`);
   }

@@ -48,7 +48,9 @@ export function renderConfig(settings: Settings, layout: Layout, plan: Pick<Plan
     const name = backendName(index);
     lines.push(`backend ${name}`, "  use-server %[var(txn.server)] if { var(txn.server) -m found }");
     for (const server of plan.backends.get(name)?.servers ?? [])
-      lines.push(`  server ${server.name} ${server.definition} weight ${server.weight}${server.enabled ? "" : " disabled"}`);
+      lines.push(
+        `  server ${server.name} ${server.definition} weight ${server.weight}${server.enabled ? "" : " disabled"}`,
+      );
   }
   return `${lines.join("\n")}\n`;
 }
@@ -83,7 +85,9 @@ function proxies(settings: Settings): string[] {
     ...section("backend next", NEXT),
     ...section("backend requests", ["stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0"]),
     ...section("backend held", ["stick-table type string len 15 size 100k expire 10s store conn_cur"]),
-    ...section("backend latency", [`stick-table type string len 150 size 100k store gpc(${LATENCY_BOUNDS_MS.length + 1})`]),
+    ...section("backend latency", [
+      `stick-table type string len 150 size 100k store gpc(${LATENCY_BOUNDS_MS.length + 1})`,
+    ]),
   ];
 }
 

@@ -82,7 +82,14 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
         entry.holdsRequests ? FLAGS.hold : "",
       ].join("");
       const { allowList, identity, path } = route;
-      const value = { backend, identity, flags: flags === "" ? "-" : flags, allowList, share, canaries: canaries.length };
+      const value = {
+        backend,
+        identity,
+        flags: flags === "" ? "-" : flags,
+        allowList,
+        share,
+        canaries: canaries.length,
+      };
       maps.routes.set(routeKey({ host, path }), printRoute(value, path));
     }
   }
@@ -91,8 +98,8 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
 }
 
 function redirects({ config }: RouteEntry, hasCertificate: boolean): boolean {
-  if (config?.http === RouteConfig_Http.HTTP_REDIRECT) return true;
-  return hasCertificate && config?.http === RouteConfig_Http.HTTP_AUTO && config.tls !== RouteConfig_Tls.TLS_NONE;
+  if (config?.http === RouteConfig_Http.REDIRECT) return true;
+  return hasCertificate && config?.http === RouteConfig_Http.AUTO && config.tls !== RouteConfig_Tls.NONE;
 }
 
 /** Weights of 0 to 256 cannot express every share, so canaries have no weight and rules send them their requests. */
@@ -139,7 +146,8 @@ function planCertificates(table: RoutingTable, maps: Maps, problems: string[]): 
         const key = `${checked("host", entry.host)}:${checked("token", entry.challengeToken)}`;
         return maps.challenges.set(key, checked("challenge response", entry.challengeResponse));
       });
-      if (result instanceof UnsafeEntry) problems.push(`cannot serve the challenge for ${entry.host}: ${result.message}`);
+      if (result instanceof UnsafeEntry)
+        problems.push(`cannot serve the challenge for ${entry.host}: ${result.message}`);
     }
     if (entry.chainPem === "") continue;
     const file = certificateFile(entry);

@@ -37,7 +37,7 @@ export const targetsOf = perEntry((endpoint: EndpointEntry): readonly Target[] =
     endpoint.addresses.flatMap(({ address, networkId }) => {
       const ip = checkedAddress(address);
       if (ip.bits !== 32) return [];
-      const h2 = protocol === RouteConfig_Protocol.PROTOCOL_H2C ? " proto h2" : "";
+      const h2 = protocol === RouteConfig_Protocol.H2C ? " proto h2" : "";
       const definition = `${printAddress(ip)}:${checkedPort(port)} ${POOL}${h2}`;
       const cookie = sha256Hex(`${task} ${route} ${definition}`).slice(0, 16);
       return [{ name: `${task}.${cookie}`, definition, routeId: route, networkId, cookie, endpoint }];

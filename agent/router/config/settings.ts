@@ -19,7 +19,10 @@ export interface Settings extends Ports {
 }
 
 /** Throws UnsafeEntry. */
-export function settingsOf(config: RouterConfig | undefined, host: Pick<Settings, "addresses" | "confinement">): Settings {
+export function settingsOf(
+  config: RouterConfig | undefined,
+  host: Pick<Settings, "addresses" | "confinement">,
+): Settings {
   const { httpPort, httpsPort } = routerPorts(config);
   return {
     ...host,

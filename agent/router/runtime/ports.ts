@@ -18,7 +18,10 @@ export async function portProblem(
     for (const address of settings.addresses) {
       const code = await bindError(address, port);
       if (code === undefined) continue;
-      const reason = code === "EADDRINUSE" ? "is in use; stop the program that listens on it" : `cannot be bound (${code}); fix that`;
+      const reason =
+        code === "EADDRINUSE"
+          ? "is in use; stop the program that listens on it"
+          : `cannot be bound (${code}); fix that`;
       return `port ${port} ${reason}, or choose another with "tsswarm swarm update --router-${scheme}-port"`;
     }
   }

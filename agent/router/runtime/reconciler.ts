@@ -124,7 +124,9 @@ export class Reconciler {
   }
 
   /** Keeps the current ports while the new ones are in use. */
-  async #settings(table: RoutingTable): Promise<{ readonly settings: Settings; readonly obstacle: string | undefined }> {
+  async #settings(
+    table: RoutingTable,
+  ): Promise<{ readonly settings: Settings; readonly obstacle: string | undefined }> {
     const addresses = (this.#addresses ??= await wildcardAddresses());
     const settings = settingsOf(table.router?.config, { addresses, confinement: this.#options.process.confinement });
     const own = this.#state?.layout;
@@ -168,7 +170,8 @@ export class Reconciler {
       if (state.certificates.has(path) || this.#rejected.has(path)) continue;
       const reason = await addCertificate(worker, file);
       if (reason === undefined) state.certificates.add(path);
-      else this.#rejected.set(path, `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`);
+      else
+        this.#rejected.set(path, `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`);
     }
     await this.#writeCertificates(plan, state.certificates);
     for (const path of state.certificates) {

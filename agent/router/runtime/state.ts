@@ -22,7 +22,13 @@ const FORCED_MAINTENANCE = 1;
 
 export async function readState(worker: Worker): Promise<WorkerState> {
   const layout = parseLayout((await worker.query(["show info"])).join("\n"));
-  const state: WorkerState = { pid: worker.pid, layout, maps: emptyMaps(), servers: new Map(), certificates: new Set() };
+  const state: WorkerState = {
+    pid: worker.pid,
+    layout,
+    maps: emptyMaps(),
+    servers: new Map(),
+    certificates: new Set(),
+  };
   for (const name of MAP_NAMES)
     for (const line of await worker.query([`show map ${mapFile(name)}`])) {
       const [, key, value] = /^0x\w+ (\S+) (\S+)$/.exec(line) ?? [];

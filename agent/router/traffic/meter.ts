@@ -27,10 +27,20 @@ export class Meter {
   /** Returns one sample for each task with traffic. `held` has the number of held requests by service ID. */
   async measure(workers: Workers, plan: Plan, held: ReadonlyMap<string, number>): Promise<TrafficSample[]> {
     const { current, old, unlessExited } = workers;
-    for (const pid of this.#meters.keys()) if (![current, ...old].some((one) => one.pid === pid)) this.#meters.delete(pid);
+    for (const pid of this.#meters.keys())
+      if (![current, ...old].some((one) => one.pid === pid)) this.#meters.delete(pid);
     const parts = [await this.of(current).measure(current, plan)];
     for (const worker of old) parts.push((await unlessExited(() => this.of(worker).measure(worker, plan))) ?? []);
-    parts.push([...held].map(([serviceId, open]) => ({ serviceId, taskId: "", requests: 0, errors: 0, open, latencyCounts: [] })));
+    parts.push(
+      [...held].map(([serviceId, open]) => ({
+        serviceId,
+        taskId: "",
+        requests: 0,
+        errors: 0,
+        open,
+        latencyCounts: [],
+      })),
+    );
     return merge(parts.flat());
   }
 }
@@ -66,7 +76,8 @@ export async function heldRequests(worker: Worker, plan: Plan): Promise<Map<stri
 function merge(samples: readonly TrafficSample[]): TrafficSample[] {
   const merged = new Map<string, TrafficSample>();
   for (const sample of samples) {
-    if (sample.requests + sample.errors + sample.open === 0 && !sample.latencyCounts.some((count) => count > 0)) continue;
+    if (sample.requests + sample.errors + sample.open === 0 && !sample.latencyCounts.some((count) => count > 0))
+      continue;
     const key = `${sample.serviceId} ${sample.taskId}`;
     const other = merged.get(key);
     merged.set(key, {

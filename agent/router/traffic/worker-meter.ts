@@ -36,7 +36,8 @@ export class WorkerMeter {
     for (const { backend, open } of this.#servers.values()) if (open > 0) active.add(backend);
     const servers = await readServers(worker, active);
     const answered = [...servers].filter(([name, now]) => now.responses !== (this.#servers.get(name)?.responses ?? 0));
-    const selections = answered.length > SINGLE_QUERIES_MAX ? ["latency"] : answered.map(([name]) => `latency key ${name}`);
+    const selections =
+      answered.length > SINGLE_QUERIES_MAX ? ["latency"] : answered.map(([name]) => `latency key ${name}`);
     const latencies = await readTable(worker, selections);
 
     const samples = [...servers].map(([name, now]) => this.#serverSample(name, now, latencies.get(name)));
@@ -52,7 +53,8 @@ export class WorkerMeter {
 
   #serverSample(name: string, now: ServerCounters, latency: Row | undefined): TrafficSample {
     const before = this.#servers.get(name);
-    const added = (counter: Exclude<keyof ServerCounters, "backend">): number => increase(now[counter], before?.[counter]);
+    const added = (counter: Exclude<keyof ServerCounters, "backend">): number =>
+      increase(now[counter], before?.[counter]);
     const previous = this.#latencies.get(name);
     this.#servers.set(name, now);
     if (latency !== undefined) this.#latencies.set(name, latency);
@@ -64,7 +66,8 @@ export class WorkerMeter {
       requests: added("attempts"),
       errors: added("serverErrors") + added("failedAttempts") + broken,
       open: now.open,
-      latencyCounts: latency === undefined ? [] : BUCKETS.map((bucket) => increase(latency[bucket], previous?.[bucket])),
+      latencyCounts:
+        latency === undefined ? [] : BUCKETS.map((bucket) => increase(latency[bucket], previous?.[bucket])),
     };
   }
 }
