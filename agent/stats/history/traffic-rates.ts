@@ -1,6 +1,6 @@
 // Computes each routed service's request rates between two samples of the node.
 
-import { Usage } from "../../../proto/gen/figures.ts";
+import { type Traffic, Usage } from "../../../proto/gen/figures.ts";
 import { hasTraffic } from "../../../proto/model/monitoring/traffic.ts";
 import type { NodeSample, Span, TrafficCounters } from "../types.ts";
 
@@ -20,7 +20,7 @@ export function trafficBetween(span: Span): readonly Usage[] {
     // Counters that decreased were reset.
     const base = earlier !== undefined && earlier.requests <= requests ? earlier : undefined;
     const rate = (count: number, before = 0): number => Math.max(0, count - before) / seconds;
-    const traffic = {
+    const traffic: Traffic = {
       requests: rate(requests, base?.requests),
       errors: rate(errors, base?.errors),
       latencies: latencyCounts.map((count, bucket) => rate(count, base?.latencyCounts[bucket])),
