@@ -43,6 +43,7 @@ import type { MemberInfo } from "../nodes/members.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
+import { allowListWarnings } from "./allow-warnings.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
 import { withEffectiveMounts } from "./mounts.ts";
@@ -146,6 +147,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...autoscaleWarnings(spec),
     ...networkWarnings(view, spec),
     ...routeWarnings(view, spec),
+    ...allowListWarnings(view, spec),
     ...logWarnings(view, spec),
     ...storageWarnings(view, spec, imageVolumes),
     ...homeWarnings(view, spec),
