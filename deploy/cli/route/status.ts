@@ -5,6 +5,7 @@ import { RouteConfig, RouteConfig_Tls, type RouterConfig } from "../../../proto/
 import {
   type CertificateStatus,
   CertificateStatus_State,
+  type ListRoutesResponse,
   type RouteStatus,
   type RouterStatus,
 } from "../../../proto/gen/routes.ts";
@@ -36,6 +37,10 @@ export async function fetchRouting(context: Context, serviceIds: readonly string
       throw error;
     },
   );
+  return routingOf(pages);
+}
+
+export function routingOf(pages: readonly ListRoutesResponse[]): Routing {
   const { config, routers = [] } = pages[0] ?? {};
   const routes = pages.flatMap((page) => page.routes);
   const sites = routes.flatMap((route) => sitesOf({ ...route, config: route.config ?? RouteConfig.create() }, config));

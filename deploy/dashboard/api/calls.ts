@@ -4,6 +4,7 @@ import type { ActionStreams, ActionViews } from "./actions.ts";
 import type { NodeViews } from "./nodes.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
+import type { RouteViews } from "./routes.ts";
 import type { ServiceViews } from "./services.ts";
 import type { StackViews } from "./stacks.ts";
 import type { StatusViews } from "./status.ts";
@@ -15,6 +16,7 @@ export type Views = ActionViews &
   NodeViews &
   OverviewViews &
   ResourceViews &
+  RouteViews &
   ServiceViews &
   StackViews &
   StatusViews &

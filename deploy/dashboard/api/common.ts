@@ -39,7 +39,7 @@ export interface TaskRow {
 }
 
 export interface AttentionItem extends Status {
-  /** The node, service or stack. Empty for the cluster itself. */
+  /** The node, service, stack or host. Empty for the cluster itself. */
   readonly subject: string;
   readonly reason: string;
   /** The segments of the path at which the problem is diagnosed. */

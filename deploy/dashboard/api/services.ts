@@ -34,6 +34,8 @@ export interface ServiceRow {
 
 export interface ServiceSummary extends ServiceRow {
   readonly revision: number;
+  readonly hasRoutes: boolean;
+  readonly autoscales: boolean;
   /** The newest failure of a crash loop. The ID is empty if that task is no longer stored. */
   readonly crash: { readonly taskId: string; readonly reason: string } | undefined;
 }
@@ -134,6 +136,14 @@ export interface ServiceSettings {
   readonly env: readonly string[];
 }
 
+export interface ServiceScaling {
+  /** Names and values. A value is empty if it does not apply. */
+  readonly policy: readonly (readonly [string, string])[];
+  readonly decision:
+    | { readonly atMs: number; readonly from: number; readonly to: number; readonly reason: string }
+    | undefined;
+}
+
 interface Ref {
   readonly service: string;
 }
@@ -152,5 +162,7 @@ export interface ServiceViews {
     Ref & { readonly from: string; readonly to: string; readonly last: string },
     ServiceRevisions
   >;
+  /** Null if the service does not autoscale. */
+  readonly serviceScaling: View<Ref, ServiceScaling | null>;
   readonly serviceSettings: View<Ref, ServiceSettings>;
 }

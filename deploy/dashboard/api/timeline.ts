@@ -44,6 +44,8 @@ export interface EventQuery {
   readonly before: string;
   /** "all" includes routine events. */
   readonly show: string;
+  /** The service that the events belong to. */
+  readonly service?: string;
 }
 
 /** Keeps the newest events, each once. Among events of the same time, added ones count as newer. */

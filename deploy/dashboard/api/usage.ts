@@ -18,8 +18,18 @@ export interface ClusterUsage {
 }
 
 /** For a node, `cpus` is the share of all its CPUs. I/O is in bytes per second. A limit of 0 means unlimited. */
-export type UsageField = "cpus" | "memoryBytes" | "memoryLimitBytes" | "received" | "sent" | "read" | "written";
-export type Sample = Readonly<Record<UsageField | "atMs", number>>;
+export type UsageField =
+  | "tasks"
+  | "cpus"
+  | "memoryBytes"
+  | "memoryLimitBytes"
+  | "received"
+  | "sent"
+  | "read"
+  | "written";
+/** Only a service with routes has these, and without requests only the first. `errorShare` is a fraction. */
+export type TrafficField = "requests" | "errorShare" | "p50Ms" | "p95Ms";
+export type Sample = Readonly<Record<UsageField | "atMs", number> & Partial<Record<TrafficField, number>>>;
 
 export interface UsageHistory {
   readonly sinceMs: number;

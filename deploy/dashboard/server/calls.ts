@@ -6,6 +6,7 @@ import { ACTION_STREAMS, ACTION_VIEWS } from "./views/actions.ts";
 import { NODE_VIEWS } from "./views/nodes.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
+import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
 import { STACK_VIEWS } from "./views/stacks.ts";
 import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
@@ -18,6 +19,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...NODE_VIEWS,
   ...OVERVIEW_VIEWS,
   ...RESOURCE_VIEWS,
+  ...ROUTE_VIEWS,
   ...SERVICE_VIEWS,
   ...STACK_VIEWS,
   ...TASK_VIEWS,

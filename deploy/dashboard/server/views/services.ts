@@ -7,6 +7,7 @@ import { findService, requireService } from "./services/find.ts";
 import { serviceRevisions } from "./services/revisions.ts";
 import { serviceRows, serviceSummary } from "./services/rows.ts";
 import { jobRuns } from "./services/runs.ts";
+import { serviceScaling } from "./services/scaling.ts";
 import { serviceSettings } from "./services/settings.ts";
 import { serviceTasks } from "./services/tasks.ts";
 import { serviceUpdate } from "./services/update.ts";
@@ -43,6 +44,7 @@ export const SERVICE_VIEWS: ViewHandlers<ServiceViews> = {
     load: (context, { service, ...range }) =>
       serviceRevisions(context, requireService(context.snapshot, service), range),
   },
+  serviceScaling: { load: ({ snapshot }, { service }) => serviceScaling(requireService(snapshot, service)) },
   serviceSettings: {
     throttleMs: 1_000,
     load: async ({ control, signal, snapshot }, { service }) => {

@@ -2,8 +2,9 @@
 
 import { assert } from "../../../../proto/base/assert.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
-import type { StatsRequest, Usage } from "../../../../proto/gen/figures.ts";
+import type { StatsRequest, Traffic, Usage } from "../../../../proto/gen/figures.ts";
 import { OTHER_SERVICES, totalUsage } from "../../../../proto/model/monitoring/stats.ts";
+import { trafficSummary } from "../../../../proto/model/monitoring/traffic.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type ClusterStats, type StatsEntry, fetchStats } from "../../../cli/stats/aggregate.ts";
 import { rangeOf } from "../../../cli/stats/range.ts";
@@ -107,6 +108,7 @@ function nodeUsage(usage: Usage): NodeUsage {
 function sampleOf(usage: Usage, atMs: number): Sample {
   return {
     atMs,
+    tasks: rounded(usage.tasks),
     cpus: rounded(usage.cpus / (usage.cpusTotal || 1)),
     memoryBytes: rounded(usage.memoryBytes),
     memoryLimitBytes: rounded(usage.memoryLimitBytes),
@@ -114,5 +116,14 @@ function sampleOf(usage: Usage, atMs: number): Sample {
     sent: rounded(usage.sent),
     read: rounded(usage.read),
     written: rounded(usage.written),
+    ...(usage.traffic && trafficOf(usage.traffic)),
   };
+}
+
+function trafficOf(traffic: Traffic): Partial<Sample> {
+  const { errorShare, p50Ms, p95Ms, requests } = trafficSummary(traffic);
+  const known = Object.entries({ requests, errorShare, p50Ms, p95Ms }).flatMap(([field, value]) =>
+    value === undefined ? [] : [[field, rounded(value)] as const],
+  );
+  return Object.fromEntries(known);
 }

@@ -15,8 +15,8 @@ export function rateText(bytes: number): string {
   return `${bytesText(bytes)}/s`;
 }
 
-export function cpuText(cpus: number): string {
-  return `${numberText(Number((cpus * 100).toFixed(2)))}%`;
+export function percentText(share: number): string {
+  return `${numberText(Number((share * 100).toFixed(2)))}%`;
 }
 
 /** "1 node", "2 nodes" */

@@ -1,10 +1,11 @@
 // The charts of a service or node, and their data.
 
-import type { Sample, UsageField } from "../../api/usage.ts";
-import { bytesText, cpuText, rateText } from "./format.ts";
+import { latencyText } from "../../../../proto/model/routes/latency.ts";
+import type { Sample, TrafficField, UsageField } from "../../api/usage.ts";
+import { bytesText, numberText, percentText, rateText } from "./format.ts";
 
 export interface Line {
-  readonly field: UsageField;
+  readonly field: UsageField | TrafficField;
   readonly label: string;
   /** The second line of a chart is dashed, and a limit is dotted. */
   readonly kind: "first" | "second" | "limit";
@@ -19,7 +20,7 @@ export interface ChartKind {
 }
 
 export const CHARTS: readonly ChartKind[] = [
-  { title: "CPU", lines: [{ field: "cpus", label: "Used", kind: "first" }], text: cpuText, least: 0.01 },
+  { title: "CPU", lines: [{ field: "cpus", label: "Used", kind: "first" }], text: percentText, least: 0.01 },
   {
     title: "Memory",
     lines: [
@@ -49,6 +50,27 @@ export const CHARTS: readonly ChartKind[] = [
   },
 ];
 
+export const TRAFFIC_CHARTS: readonly ChartKind[] = [
+  { title: "Requests", lines: [{ field: "requests", label: "Per second", kind: "first" }], text: numberText, least: 1 },
+  { title: "Errors", lines: [{ field: "errorShare", label: "Failed", kind: "first" }], text: percentText, least: 0.01 },
+  {
+    title: "Latency",
+    lines: [
+      { field: "p50Ms", label: "Median", kind: "first" },
+      { field: "p95Ms", label: "95th percentile", kind: "second" },
+    ],
+    text: latencyText,
+    least: 10,
+  },
+];
+
+export const TASKS_CHART: ChartKind = {
+  title: "Tasks",
+  lines: [{ field: "tasks", label: "Running", kind: "first" }],
+  text: numberText,
+  least: 2,
+};
+
 /** Samples are one step apart, and up to one and a half between the recorded and the current ones. */
 const GAP_STEPS = 1.75;
 
@@ -67,5 +89,5 @@ export function columnsOf(
 }
 
 export function valueOf(sample: Sample | undefined, { field, kind }: Line): number | null {
-  return sample === undefined || (kind === "limit" && sample[field] === 0) ? null : sample[field];
+  return sample === undefined || (kind === "limit" && sample[field] === 0) ? null : (sample[field] ?? null);
 }

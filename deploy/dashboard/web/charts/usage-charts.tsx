@@ -13,14 +13,19 @@ import { type Column, Table } from "../ui/table.tsx";
 import { Time } from "../ui/time.tsx";
 import { Chart } from "./chart.tsx";
 import type { PlotData, openPlot } from "./plot.ts";
-import { CHARTS } from "./series.ts";
+import { CHARTS, type ChartKind } from "./series.ts";
 import { useUsageTime } from "./usage-meters.tsx";
 
 const RANGES: readonly UsageRange[] = ["1h", "6h", "24h", "7d"];
 /** Current samples cover the time until their minutes are recorded and loaded. */
 const CURRENT_MAX = 60;
 
-export function UsageCharts({ node = "", service = "" }: { readonly service?: string; readonly node?: string }): VNode {
+export interface UsageChartsProps extends Partial<UsageSubject> {
+  /** Shown before the charts of resource usage. */
+  readonly extra?: readonly ChartKind[];
+}
+
+export function UsageCharts({ extra = [], node = "", service = "" }: UsageChartsProps): VNode {
   const [chosen, setRange] = useQuery("range");
   const range = RANGES.find((each) => each === chosen) ?? "1h";
   const at = useUsageTime();
@@ -57,7 +62,13 @@ export function UsageCharts({ node = "", service = "" }: { readonly service?: st
       {service !== "" && <FollowDeploys service={service} onChange={setDeploys} />}
       <Loaded view={history}>
         {(value) => (
-          <Charts history={value} current={at === "" ? current : undefined} deploys={deploys} service={service} />
+          <Charts
+            charts={[...extra, ...CHARTS]}
+            history={value}
+            current={at === "" ? current : undefined}
+            deploys={deploys}
+            service={service}
+          />
         )}
       </Loaded>
     </div>
@@ -92,6 +103,7 @@ function FollowDeploys({
 }
 
 interface ChartsProps {
+  readonly charts: readonly ChartKind[];
   readonly history: UsageHistory;
   /** Undefined for a past time. */
   readonly current: readonly Sample[] | undefined;
@@ -99,7 +111,7 @@ interface ChartsProps {
   readonly service: string;
 }
 
-function Charts({ current, deploys, history, service }: ChartsProps): VNode {
+function Charts({ charts, current, deploys, history, service }: ChartsProps): VNode {
   const [library, setLibrary] = useState<{ readonly openPlot: typeof openPlot } | "failed">();
   useEffect(() => void import("./plot.ts").then(setLibrary, () => setLibrary("failed")), []);
   const data = useMemo((): PlotData => {
@@ -143,7 +155,7 @@ function Charts({ current, deploys, history, service }: ChartsProps): VNode {
         </Card>
       ) : (
         <div class="usage-charts">
-          {CHARTS.map((chart) => (
+          {charts.map((chart) => (
             <Chart key={chart.title} chart={chart} data={data} open={library.openPlot} />
           ))}
         </div>

@@ -9,6 +9,7 @@ import { NetworkPage } from "../pages/resources/network.tsx";
 import { NetworksPage } from "../pages/resources/networks.tsx";
 import { SecretsPage } from "../pages/resources/secrets.tsx";
 import { VolumesPage } from "../pages/resources/volumes.tsx";
+import { RoutesPage } from "../pages/routes/page.tsx";
 import { ServicePage, ServicesPage } from "../pages/services/pages.tsx";
 import { StackPage, StacksPage } from "../pages/stacks/pages.tsx";
 import { TaskPage } from "../pages/task/page.tsx";
@@ -31,6 +32,8 @@ export function pageAt(path: string): VNode {
       return isList ? <ServicesPage /> : <ServicePage key={ref} name={ref} tab={tab} />;
     case "tasks":
       return <TaskPage key={ref} id={ref} tab={tab} />;
+    case "routes":
+      return <RoutesPage />;
     case "nodes":
       return isList ? <NodesPage /> : <NodePage key={ref} id={ref} />;
     case "networks":

@@ -14,6 +14,7 @@ const SECTIONS: readonly (readonly [label: string, icon: IconName, ...paths: str
   ["Overview", "overview", ""],
   ["Stacks", "stack", "stacks", "deploy"],
   ["Services", "service", "services", "tasks"],
+  ["Routes", "route", "routes"],
   ["Nodes", "node", "nodes"],
   ["Networks", "network", "networks"],
   ["Volumes", "volume", "volumes"],

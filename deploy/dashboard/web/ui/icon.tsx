@@ -14,6 +14,7 @@ export type IconName =
   | "stack"
   | "service"
   | "node"
+  | "route"
   | "network"
   | "volume"
   | "secret"
@@ -38,6 +39,7 @@ const PATHS: Readonly<Record<IconName, string>> = {
   stack: "m12 3 9 5-9 5-9-5zM3 12.5l9 5 9-5M3 16.5l9 5 9-5",
   service: "m12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   node: "M4 4h16v7H4zM4 14h16v6H4zM7.5 7.5h.1M7.5 17h.1",
+  route: `${RING}M3 12h18M12 3c-5 5-5 13 0 18M12 3c5 5 5 13 0 18`,
   network: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4",
   volume: "M4 6c0-4 16-4 16 0S4 10 4 6v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0",
   secret: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4M12 15v2",

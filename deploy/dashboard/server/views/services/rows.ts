@@ -4,6 +4,7 @@ import { shortImageName } from "../../../../../proto/model/image/service-image.t
 import { crashLoop } from "../../../../../proto/model/monitoring/conditions.ts";
 import { effectivePorts } from "../../../../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { routesOf } from "../../../../../proto/model/routes/routes.ts";
 import { type TaskCounts, taskCounts } from "../../../../../proto/model/service/counts.ts";
 import { isJob, modeOf, scheduleOf } from "../../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -44,6 +45,8 @@ export function serviceSummary({ nowMs, snapshot }: Cluster, service: Normalized
     updatedAtMs: meta.updatedAtMs,
     job: isJob(spec) ? jobSummary(service) : undefined,
     revision,
+    hasRoutes: routesOf(spec).length > 0,
+    autoscales: spec.autoscale !== undefined,
     crash,
   };
 }

@@ -15,6 +15,7 @@ const GROUPS: ReadonlyMap<string, string> = new Map([
   ["Networks", "Network"],
   ["Endpoint Mode", "Network"],
   ["Ports", "Network"],
+  ["Routes", "Network"],
   ["Resources", "Resources"],
   ["Placement", "Placement"],
   ["Healthcheck", "Health check"],
@@ -32,7 +33,11 @@ export function serviceSettings(
   const { container } = named.task;
   // The page conceals the environment, and shows statuses elsewhere.
   const spec = { ...named, task: { ...named.task, container: { ...container, env: [] } } };
-  const sections = serviceSections({ ...service, spec, updateStatus: undefined, jobStatus: undefined }, 0, cluster);
+  const sections = serviceSections(
+    { ...service, spec, updateStatus: undefined, jobStatus: undefined, scaling: undefined },
+    0,
+    cluster,
+  );
   const groups = new Map<string, Setting[]>([...GROUPS.values()].map((title) => [title, []]));
   const add = (section: Section, parent: string): void => {
     const [name, value] = section;

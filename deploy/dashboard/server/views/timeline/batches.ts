@@ -34,11 +34,11 @@ const BATCH_MS = 250;
 const WARNINGS_MAX = 10;
 
 export async function* eventBatches(source: EventSource, query: Partial<EventQuery>): AsyncGenerator<EventBatch> {
-  const { before = "", by = "", range = "", type = "" } = query;
+  const { before = "", by = "", range = "", service = "", type = "" } = query;
   const rangeMs = RANGES_MS.get(range);
   if (rangeMs === undefined) throw invalid(`invalid range "${range}": use 1h, 7d or all`);
   const endMs = before === "" ? source.nowMs : Math.min(parseTime(before), source.nowMs);
-  const filters = Object.entries({ type, by }).flatMap(([key, value]) =>
+  const filters = Object.entries({ type, by, service }).flatMap(([key, value]) =>
     value === "" ? [] : { key, values: [value] },
   );
   const isShown = eventTest(query);

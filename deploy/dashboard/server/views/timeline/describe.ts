@@ -77,7 +77,7 @@ function detailsOf(action: string, attributes: Attributes): string {
   if (oomKilled === "true") return "out of memory";
   // The reason is shown below the summary.
   if (exitCode !== "0") return reason.includes(`(${exitCode})`) ? "" : `exit code ${exitCode}`;
-  if (action !== "update") return "";
+  if (action !== "update" && !action.startsWith("scaled_")) return "";
   const transitions = transitionsOf(attributes).map((field) => {
     const [before, after] = ["old", "new"].map((end) => attributes[`${field}.${end}`]?.replace(/@sha256:\w+$/, ""));
     if (before === after) return `${field} ${after ?? ""} (new digest)`;

@@ -13,6 +13,7 @@ export interface Named {
 
 const NOUNS = new Map([
   ["update", "update of"],
+  ["autoscale", "service"],
   ["leader", "node"],
   ["volume_copy", "copy of volume"],
   ["step", "deploy step"],
@@ -39,6 +40,8 @@ function pageOf(object: Named): string | undefined {
     case "service":
     case "update":
       return `/services/${name}`;
+    case "autoscale":
+      return `/services/${name}/scaling`;
     case "revision":
       return `/services/${name}/revisions`;
     case "task":
@@ -52,6 +55,8 @@ function pageOf(object: Named): string | undefined {
     case "secret":
     case "config":
       return `/secrets?q=${name}`;
+    case "certificate":
+      return `/routes?q=${name}`;
     case "volume":
     case "volume_copy":
       return `/volumes?q=${name}`;

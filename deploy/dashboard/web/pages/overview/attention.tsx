@@ -4,6 +4,7 @@ import "./overview.css";
 import type { VNode } from "preact";
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Overview } from "../../../api/overview.ts";
+import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
 import { Icon } from "../../ui/icon.tsx";
 import { Card } from "../../ui/layout.tsx";
@@ -15,7 +16,8 @@ const ORDER: readonly Tone[] = ["error", "warning", "busy"];
 
 export function Attention({ health, overview }: { readonly overview: Overview; readonly health: Health }): VNode {
   const [expanded, setExpanded] = useQuery("attention");
-  const items = [...(typeof health === "object" ? health.attention : []), ...overview.attention].sort(
+  const ofRoutes = useView("routeProblems", {}).value ?? [];
+  const items = [...(typeof health === "object" ? health.attention : []), ...overview.attention, ...ofRoutes].sort(
     (a, b) => ORDER.indexOf(a.tone) - ORDER.indexOf(b.tone),
   );
   if (items.length === 0) return <AllClear health={health} />;

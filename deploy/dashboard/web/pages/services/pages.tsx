@@ -6,6 +6,7 @@ import type { Tone } from "../../../api/common.ts";
 import { matches } from "../../../api/search.ts";
 import type { ServiceRow, ServiceSummary } from "../../../api/services.ts";
 import { ServiceActions } from "../../actions/buttons.tsx";
+import { TASKS_CHART, TRAFFIC_CHARTS } from "../../charts/series.ts";
 import { UsageCharts } from "../../charts/usage-charts.tsx";
 import { useView } from "../../connection/calls.ts";
 import { Logs } from "../../logs/logs.tsx";
@@ -14,7 +15,9 @@ import { Filter, Search } from "../../ui/filters.tsx";
 import { Card, Page, Tabs } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { Badge } from "../../ui/status.tsx";
+import { ServiceRoutes } from "../routes/page.tsx";
 import { Revisions } from "./revisions.tsx";
+import { Scaling } from "./scaling.tsx";
 import { ServiceTable } from "./service-table.tsx";
 import { Settings } from "./settings.tsx";
 import { Summary } from "./summary.tsx";
@@ -25,6 +28,8 @@ const TABS = [
   ["", "Tasks"],
   ["logs", "Logs"],
   ["charts", "Charts"],
+  ["routes", "Routes"],
+  ["scaling", "Scaling"],
   ["revisions", "Revisions"],
   ["settings", "Settings"],
 ] as const;
@@ -103,6 +108,11 @@ export function ServicePage({ name, tab }: { readonly name: string; readonly tab
   const found = view.value ?? undefined;
   const pathTo = (each: string): string => (each === "" ? pathOf("services", name) : pathOf("services", name, each));
   const current = TABS.some(([each]) => each === tab) ? tab : "";
+  const applies: Readonly<Record<string, boolean | undefined>> = {
+    routes: found?.hasRoutes,
+    scaling: found?.autoscales,
+  };
+  const tabs = TABS.filter(([each]) => each === current || applies[each] !== false);
   return (
     <Page
       title={found?.name ?? name}
@@ -117,7 +127,7 @@ export function ServicePage({ name, tab }: { readonly name: string; readonly tab
           ) : (
             <>
               <Summary service={service} />
-              <Tabs current={pathTo(current)} tabs={TABS.map(([each, label]) => ({ label, to: pathTo(each) }))} />
+              <Tabs current={pathTo(current)} tabs={tabs.map(([each, label]) => ({ label, to: pathTo(each) }))} />
               <Tab key={service.id} service={service} tab={current} />
             </>
           )
@@ -132,7 +142,16 @@ function Tab({ service, tab }: { readonly service: ServiceSummary; readonly tab:
     case "logs":
       return <Logs services={[service.name]} />;
     case "charts":
-      return <UsageCharts service={service.name} />;
+      return (
+        <UsageCharts
+          service={service.name}
+          extra={[...(service.hasRoutes ? TRAFFIC_CHARTS : []), ...(service.autoscales ? [TASKS_CHART] : [])]}
+        />
+      );
+    case "routes":
+      return <ServiceRoutes service={service.name} />;
+    case "scaling":
+      return <Scaling service={service.name} />;
     case "revisions":
       return <Revisions service={service} />;
     case "settings":

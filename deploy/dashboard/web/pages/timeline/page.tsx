@@ -13,13 +13,14 @@ import { EventDays } from "./events.tsx";
 import { useTimeChoice } from "./history.ts";
 import { TimeSlider } from "./slider.tsx";
 import { ClusterThen } from "./then.tsx";
-import { type Events, useEvents } from "./use-events.ts";
+import { type Events, useEvents, useUrlQuery } from "./use-events.ts";
 
 const PORTION = 100;
 const TYPES = Object.entries({
   "": "All types",
   service: "Services",
   update: "Rolling updates",
+  autoscale: "Scaling decisions",
   stack: "Stacks",
   task: "Tasks",
   node: "Nodes",
@@ -28,6 +29,7 @@ const TYPES = Object.entries({
   volume_copy: "Volume copies",
   secret: "Secrets",
   config: "Configs",
+  certificate: "Certificates",
   user: "Users",
   alert: "Alerts",
   container: "Containers",
@@ -43,7 +45,7 @@ const RANGES = [
 const isAboutReach = (warning: string): boolean => warning.includes("back to");
 
 export function TimelinePage(): VNode {
-  const state = useEvents();
+  const state = useEvents(useUrlQuery());
   const pastMs = usePastTime();
   const authors = [...new Set(state.events.map(({ by }) => by))].filter((by) => by !== "").sort();
   return (

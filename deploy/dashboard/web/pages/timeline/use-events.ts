@@ -1,4 +1,4 @@
-// Follows the events that match the URL. After an interruption it reads the newest again and skips those it has.
+// Follows the events that match a query. After an interruption it reads the newest again and skips those it has.
 
 import { useEffect, useState } from "preact/hooks";
 import type { Failure } from "../../../api/protocol.ts";
@@ -15,10 +15,10 @@ const EMPTY: Events = { events: [], isCut: false, warnings: [], isLoading: true 
 /** Each query reads history, so typing must pause first. */
 const TYPING_MS = 300;
 
-export function useEvents(): Events {
+export function useUrlQuery(): EventQuery {
   const { searchParams } = useUrl();
   const get = (name: keyof EventQuery): string => searchParams.get(name) ?? "";
-  const query = {
+  return {
     type: get("type"),
     by: get("by"),
     q: get("q"),
@@ -26,6 +26,9 @@ export function useEvents(): Events {
     before: get("before"),
     show: get("show"),
   };
+}
+
+export function useEvents(query: EventQuery): Events {
   const key = JSON.stringify(query);
   const [shown, setShown] = useState({ key, state: EMPTY });
   const { attempt, retryLater } = useAttempts();

@@ -1,0 +1,52 @@
+// Serves the views of routes. History has the routes of services, but not the state of routers and certificates.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { routesOf } from "../../../../proto/model/routes/routes.ts";
+import { type Routing, routingOf } from "../../../cli/route/status.ts";
+import type { RouteViews } from "../../api/routes.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { ViewContext, ViewHandlers } from "../handlers.ts";
+import { routeProblems } from "./routes/problems.ts";
+import { currentRoutes, storedRoutes } from "./routes/rows.ts";
+import { requireService } from "./services/find.ts";
+
+export const ROUTE_VIEWS: ViewHandlers<RouteViews> = {
+  routes: {
+    throttleMs: 2_000,
+    everyMs: 5_000,
+    load: async (context, { service = "" }) => {
+      const { snapshot } = context;
+      const chosen = service === "" ? undefined : requireService(snapshot, service);
+      const found = await listRoutes(context, chosen === undefined ? [] : [chosen.id]);
+      if (found !== undefined) return currentRoutes(found);
+      return storedRoutes(chosen === undefined ? [...snapshot.services.values()] : [chosen]);
+    },
+  },
+  routeProblems: {
+    throttleMs: 2_000,
+    everyMs: 10_000,
+    dependsOn: (snapshot) => [hasRoutes(snapshot)],
+    load: async (context) => {
+      const found = hasRoutes(context.snapshot) ? await listRoutes(context, []) : undefined;
+      return found === undefined ? [] : routeProblems(found);
+    },
+  },
+};
+
+function hasRoutes({ services }: Snapshot): boolean {
+  return services.values().some(({ spec }) => routesOf(spec).length > 0);
+}
+
+/** Undefined for a past time, and if the daemon or the leader is older than routes. */
+async function listRoutes(
+  { control, isPast, signal }: ViewContext,
+  serviceIds: readonly string[],
+): Promise<Routing | undefined> {
+  if (isPast) return undefined;
+  try {
+    return routingOf(await Array.fromAsync(control.listRoutes({ serviceIds }, { signal })));
+  } catch (error) {
+    if (isSwarmError(error, "FailedPrecondition")) return undefined;
+    throw error;
+  }
+}
