@@ -1,6 +1,6 @@
 // A program that requests one URL repeatedly until its input ends, each time with a new lookup and connection. It
 // prints the responding version or the error for each request. It resolves names with the DNS server of the container
-// whose network it is in.
+// whose network it is in. A second argument sets the Host header.
 
 import { Resolver } from "node:dns/promises";
 import { get } from "node:http";
@@ -15,6 +15,7 @@ const PAUSE_MS = 10;
 const REQUEST_MS_MAX = 10_000;
 
 const { hostname, port } = new URL(process.argv[2] ?? "");
+const headers = process.argv[3] === undefined ? {} : { host: process.argv[3] };
 
 /** With a new resolver, so that no answer is cached. */
 function lookUp(): Promise<readonly string[]> {
@@ -26,7 +27,7 @@ function lookUp(): Promise<readonly string[]> {
 async function request(): Promise<Outcome> {
   const [host] = isIP(hostname) === 0 ? await lookUp() : [hostname];
   const body = await new Promise<string>((resolve, reject) => {
-    const options = { host, port, agent: false, signal: AbortSignal.timeout(REQUEST_MS_MAX) };
+    const options = { host, port, headers, agent: false, signal: AbortSignal.timeout(REQUEST_MS_MAX) };
     get(options, (response) => resolve(text(response))).on("error", reject);
   });
   const version = /^version: (.*)$/m.exec(body)?.[1];

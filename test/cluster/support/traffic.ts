@@ -23,16 +23,25 @@ export class Traffic {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   #lines: Outcome[] = [];
 
-  private constructor(namespace: string, url: string) {
+  private constructor(namespace: string, url: string, host?: string) {
     this.#url = url;
-    this.#child = spawn("nsenter", [`--net=${namespace}`, process.execPath, PROGRAM, url], {
-      stdio: ["pipe", "pipe", "inherit"],
-    });
+    this.#child = spawn(
+      "nsenter",
+      [`--net=${namespace}`, process.execPath, PROGRAM, url, ...(host === undefined ? [] : [host])],
+      {
+        stdio: ["pipe", "pipe", "inherit"],
+      },
+    );
     createInterface(this.#child.stdout).on("line", (line) => this.#lines.push(line as Outcome));
   }
 
   static fromNode(lab: TestLab, { node, url }: { readonly node: string; readonly url: string }): Traffic {
     return new Traffic(`/run/netns/${labNodePaths(lab.lab.name, node).netns}`, url);
+  }
+
+  /** Requests a route at the node's own router. */
+  static toRoute(lab: TestLab, { host, node }: { readonly node: string; readonly host: string }): Traffic {
+    return new Traffic(`/run/netns/${labNodePaths(lab.lab.name, node).netns}`, `http://${lab.address(node)}/`, host);
   }
 
   static fromContainer(pid: number, url: string): Traffic {

@@ -41,7 +41,10 @@ test("a table of an earlier stream is never reported as served, and later messag
   assert.equal(tables.at(-1)?.routes.size, 1);
   link.take(table);
   link.take(table);
-  assert.deepEqual(tables.map(({ router }) => router !== undefined), [true, true, false]);
+  assert.deepEqual(
+    tables.map(({ router }) => router !== undefined),
+    [true, true, false],
+  );
 });
 
 test("a drain continues with the next leader, and happens once", async () => {

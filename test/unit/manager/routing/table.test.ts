@@ -68,7 +68,10 @@ test("a task's change sends one entry, whatever the number of routes", async () 
   node.messages.length = 0;
   await cluster.addTask("t2", { slot: 2 });
   const kinds = node.messages.flatMap(({ changes }) => changes.map(({ item }) => item?.$case));
-  assert.deepEqual(kinds.filter((kind) => kind !== "service"), ["endpoint"]);
+  assert.deepEqual(
+    kinds.filter((kind) => kind !== "service"),
+    ["endpoint"],
+  );
 });
 
 test("an old task serves a route at its own port, also after a rename", async () => {
@@ -77,9 +80,16 @@ test("an old task serves a route at its own port, also after a rename", async ()
   const node = await cluster.follow("n1");
   await cluster.setRoutes([route("a.test", { port: 81 }), route("c.test")]);
   assert.deepEqual(served(node, "t1"), ["a.test:81", "c.test:80"]);
-  await cluster.setRoutes([route("c.test", { port: 90 }), route("d.test", { port: 81 }), route("e.test", { port: 91 })]);
+  await cluster.setRoutes([
+    route("c.test", { port: 90 }),
+    route("d.test", { port: 81 }),
+    route("e.test", { port: 91 }),
+  ]);
   assert.deepEqual(served(node, "t1"), ["c.test:80", "d.test:81"]);
-  assert.deepEqual(cluster.list().routes.map(({ servingTasks }) => servingTasks), [1, 1, 0]);
+  assert.deepEqual(
+    cluster.list().routes.map(({ servingTasks }) => servingTasks),
+    [1, 1, 0],
+  );
 });
 
 test("a removed service's routes go at once, and its routers stay until its tasks have ended", async () => {
@@ -89,7 +99,8 @@ test("a removed service's routes go at once, and its routers stay until its task
   await cluster.changeService((service) => ({ ...service, pendingDelete: true }));
   assert.deepEqual([counts(node), served(node, "t1"), cluster.list().routes], [[1, 0, 0], [], []]);
   await cluster.write((tx) => {
-    for (const task of tx.tasks.all()) tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.SHUTDOWN } });
+    for (const task of tx.tasks.all())
+      tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.SHUTDOWN } });
   });
   assert.deepEqual(counts(node), [0, 0, 0]);
 });
@@ -106,7 +117,10 @@ test("entries say when requests are held and when a router is draining", async (
   assert.deepEqual(flags(), [false, false, false]);
   const autoscale = AutoscalePolicy.create({ min: 0, max: 2 });
   await cluster.changeService((service) => ({ ...service, spec: { ...service.spec, autoscale } }));
-  await cluster.changeNode("n1", (each) => ({ ...each, spec: { ...each.spec, availability: NodeSpec_Availability.DRAIN } }));
+  await cluster.changeNode("n1", (each) => ({
+    ...each,
+    spec: { ...each.spec, availability: NodeSpec_Availability.DRAIN },
+  }));
   assert.deepEqual(flags(), [true, true, false]);
   await node.report();
   assert.deepEqual(flags(), [true, true, true]);

@@ -25,7 +25,10 @@ function mixedCluster(): UpdateCluster {
 
 function ports({ fake, web }: UpdateCluster): string {
   const tasks = fake.running(web.id);
-  return tasks.map((task) => task.routeTargets?.targets.map(({ port }) => port).join() ?? "none").sort().join(" ");
+  return tasks
+    .map((task) => task.routeTargets?.targets.map(({ port }) => port).join() ?? "none")
+    .sort()
+    .join(" ");
 }
 
 test("a routed task gets an ingress address without a port, on a node that knows routes", async () => {
@@ -38,7 +41,10 @@ test("a routed task gets an ingress address without a port, on a node that knows
     ports: task.ports,
     version: nodes.get(task.nodeId)?.description.engineVersion,
   }));
-  assert.deepEqual(tasks, Array.from({ length: 3 }, () => ({ networks: ["ingress"], ports: [], version: VERSION })));
+  assert.deepEqual(
+    tasks,
+    Array.from({ length: 3 }, () => ({ networks: ["ingress"], ports: [], version: VERSION })),
+  );
 });
 
 test("only a change to the set of ports and protocols replaces tasks", async () => {
@@ -66,5 +72,8 @@ test("a held update keeps the old port for added slots and for its rollback, als
   cluster.pass(120);
   assert.equal(ports(cluster), "80 80 80 81");
   assert.ok(isPaused(cluster.web.updateStatus));
-  assert.deepEqual(cluster.web.previousSpec?.routes?.routes.map(({ port }) => port), [80]);
+  assert.deepEqual(
+    cluster.web.previousSpec?.routes?.routes.map(({ port }) => port),
+    [80],
+  );
 });
