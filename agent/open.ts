@@ -62,6 +62,9 @@ import { ClusterNetworks } from "./network/cluster-networks.ts";
 import { Overlay } from "./network/overlay/overlay.ts";
 import { SourceAddress } from "./network/path/source-address.ts";
 import { VirtualAddresses } from "./network/vip/vip.ts";
+import { RouterLink } from "./router-link.ts";
+import { openHaproxyProcess } from "./router/process/haproxy-process.ts";
+import { openRouter } from "./router/router.ts";
 import { CapsuleStore } from "./task/capsule-store.ts";
 import { ContainerExecutor } from "./task/executor.ts";
 import { LogShipper } from "./task/shipping/shipper.ts";
@@ -84,6 +87,8 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly bip: string | undefined;
   readonly defaultAddressPools: readonly AddressPool[];
   readonly imagePort: number;
+  /** Undefined for the bundled HAProxy. */
+  readonly haproxyPath?: string | undefined;
   readonly ipForwardNoDrop: boolean;
   readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
   readonly buildCacheBytes: number | undefined;
@@ -122,6 +127,8 @@ export interface AgentComponents {
   readonly volumeReporter: VolumeReporter;
   /** This node's part of the cluster's networks. */
   readonly clusterNetworks: ClusterNetworks;
+  /** Serves routes while this node is a router. */
+  readonly router: RouterLink;
   /** Networks that exist on this node only, and the attachments of standalone containers. */
   readonly localNetworks: LocalNetworks;
   /** The configured pools of local networks. */
@@ -170,6 +177,15 @@ export async function openAgentComponents(
       diskNearlyFull: await isDiskNearlyFull(),
     });
   const traffic = new TrafficMeter(clock);
+  const routerOptions = { clock, logger: logger.child("router") };
+  const router = new RouterLink((report) =>
+    openRouter({
+      ...routerOptions,
+      report,
+      process: openHaproxyProcess({ ...routerOptions, runDir, haproxyPath: options.haproxyPath }),
+      onTraffic: (samples, serviceNames) => traffic.add(samples, serviceNames),
+    }),
+  );
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new DefaultBridge({
     ...networkOptions,
@@ -181,6 +197,7 @@ export async function openAgentComponents(
   const clusterNetworks: ClusterNetworks = new ClusterNetworks({
     ...networkOptions,
     bridge,
+    onApplied: (table) => router.take(table),
     components: ({ id, dataPathAddr, dataPathPort }) => {
       const { worker } = bridge;
       const source = new SourceAddress({ ...networkOptions, nodeId: id });
@@ -365,6 +382,7 @@ export async function openAgentComponents(
     volumes,
     volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
     clusterNetworks,
+    router,
     localNetworks,
     defaultAddressPools: options.defaultAddressPools,
     memoryWarning,

@@ -35,6 +35,8 @@ import { validateOptions } from "./validate.ts";
 
 /** Time for local calls to finish on shutdown. */
 const CLOSE_GRACE_MS = 1_000;
+/** Time for the router to finish a change to HAProxy on shutdown. */
+const ROUTER_STOP_MS = 5_000;
 
 async function serve(options: DaemonOptions, settings: object): Promise<void> {
   disableCoreDumps();
@@ -97,6 +99,9 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   else await serveApis({ ...context, api, components, node, supervisor }, stopping.signal);
   await node.close();
   await components.clusterNetworks.save();
+  await components.router.stop({ remove: false }, AbortSignal.timeout(ROUTER_STOP_MS)).catch((error: unknown) => {
+    logger.warn("failed to stop the router's updates", { error: errorText(error) });
+  });
   await components.redis.close();
   await imageGc;
   await components.images.close();

@@ -23,6 +23,7 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import { NetworksService } from "../../proto/gen/networks.ts";
+import { RoutersService } from "../../proto/gen/routes.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
@@ -91,6 +92,7 @@ export class Membership {
         return {
           client,
           networks: createClient(NetworksService, channel),
+          routers: createClient(RoutersService, channel),
           images: createClient(ImageSourcesService, channel),
           close: () => channel.close(),
         };
@@ -99,6 +101,7 @@ export class Membership {
       stats: (open, signal) => this.#stats.serve(open, signal),
       executor: components.executor,
       networks: components.clusterNetworks,
+      router: components.router,
       images: {
         run: (client, signal) => components.peers.tracker.run(client, signal),
         receive: (open, signal) =>

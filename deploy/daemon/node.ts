@@ -278,12 +278,14 @@ export class SwarmNode {
         if (!request.force) throw new SwarmError("FailedPrecondition", leaveWarning(manager.status()));
         await leaveRaftGroup(this.#options, manager, signal);
       }
+      await membership?.agent.drainRoutes(signal);
       const until = AbortSignal.any([signal, AbortSignal.timeout(LEAVE_MS)]);
       await membership?.agent.leave(until).catch((error: unknown) => {
         if (!request.force) throw error;
         logger.error("failed to stop some tasks", { error: errorText(error) });
       });
       await this.close();
+      await components.router.stop({ remove: true }, until);
       await components.clusterNetworks.stop({ remove: true }, until);
       await components.volumes.reconcile(new Set(), until);
       await components.redis.close();
@@ -415,6 +417,9 @@ export class SwarmNode {
   async #rollBack(): Promise<void> {
     const { logger, components } = this.#options;
     await this.close();
+    await components.router.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
+      logger.error("failed to stop the router after a failed join", { error: errorText(error) });
+    });
     await components.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
       logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
     });
