@@ -18,6 +18,8 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Create a cluster", "tsswarm swarm init"],
     ["Choose the address that other nodes connect to", "tsswarm swarm init --advertise-addr 192.0.2.10"],
   ],
+  "route ca": [["Save the CA that clients must trust", "tsswarm route ca > internal-ca.pem"]],
+  "route retry": [["Order again after fixing the host's DNS record", "tsswarm route retry shop.example.com"]],
   "swarm join": [
     [
       "Join with a token from 'tsswarm swarm join-token' on a manager",

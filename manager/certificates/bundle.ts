@@ -2,10 +2,9 @@
 // Problems never quote the input.
 
 import { type KeyObject, X509Certificate, createPrivateKey } from "node:crypto";
-import { isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { errorText } from "../../proto/base/errors.ts";
-import { isWildcard } from "../../proto/model/routes/certificates.ts";
+import { isWildcard } from "../../proto/model/routes/hosts.ts";
 
 export interface Bundle {
   readonly kind: "bundle";
@@ -53,7 +52,6 @@ export function readBundle(input: { readonly chain: string; readonly key: string
 
 /** Like browsers, this ignores the common name. */
 export function covers(certificate: X509Certificate, host: string): boolean {
-  if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
   if (isWildcard(host)) return (certificate.subjectAltName ?? "").toLowerCase().split(", ").includes(`dns:${host}`);
   return certificate.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
 }

@@ -37,6 +37,8 @@ const IDLE_MAX_MS = 600_000;
 /** A rate limit may be the account's, so no other host starts for up to this long. */
 const PAUSE_MAX_MS = 60_000;
 const STORE_RETRY_MS = 5_000;
+/** Lets the change that superseded an attempt commit before the next one starts. */
+const SUPERSEDED_MS = 100;
 const MESSAGE_LENGTH_MAX = 600;
 const ADVICE: Readonly<Record<string, string>> = {
   externalAccountRequired: "run `tsswarm swarm update --acme-eab-kid ID --acme-eab-key-file FILE`",
@@ -97,7 +99,7 @@ export class CertificateIssuer {
     const origins = new Map<Tls, string>(sources.map((source) => [source, currentOrigin(view, source)]));
     return view.certificates.all().flatMap((certificate): Work | readonly [] => {
       const { failure, id, order, origin, renewAtMs, renewalCheckAtMs, source, unusedSinceMs } = certificate;
-      // The pass removes a failure that only a change of settings can end.
+      // A failure without a retry time lasts until the pass removes it.
       if (!origins.has(source) || unusedSinceMs > 0 || this.#busy.has(id) || failure?.retryAtMs === 0) return [];
       const isCurrent = origin === origins.get(source);
       const issueAtMs = failure?.retryAtMs ?? (isCurrent && order === undefined ? renewAtMs : 0);
@@ -113,9 +115,10 @@ export class CertificateIssuer {
       await (action === "check" ? this.#checkRenewal(job) : this.#issue(job));
     } catch (error) {
       if (error instanceof AssertionError || job.signal.aborted) throw error;
-      if (error instanceof Superseded) return;
-      logger.warn("failed to work on a certificate; retrying", { host: job.host, error: errorText(error) });
-      await clock.sleep(STORE_RETRY_MS, job.signal);
+      const isSuperseded = error instanceof Superseded;
+      if (!isSuperseded)
+        logger.warn("failed to work on a certificate; retrying", { host: job.host, error: errorText(error) });
+      await clock.sleep(isSuperseded ? SUPERSEDED_MS : STORE_RETRY_MS, job.signal);
     }
   }
 

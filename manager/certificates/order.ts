@@ -28,7 +28,11 @@ export async function runOrder(deps: OrderDeps, job: Job): Promise<void> {
   if (job.current().order === undefined) await checkDns(deps, job, job.current());
   const account = await deps.accounts.open(job);
   const { session } = account;
-  const stored = job.current().order;
+  const { order: stored, origin, renewAtMs } = job.current();
+  // The directory was changed and changed back, so the chain needs no replacement after all.
+  if (stored !== undefined && stored.issuerId !== account.issuerId && renewAtMs > clock.now())
+    if (origin === currentOrigin(deps.store.view(), job.source))
+      return job.commit(() => ({ ...NO_ORDER, failure: undefined }));
   const { keyPem, ...begun } =
     stored?.issuerId === account.issuerId ? await resume(session, stored) : await begin(deps, job, account);
   let { order } = begun;
@@ -48,7 +52,7 @@ export async function runOrder(deps: OrderDeps, job: Job): Promise<void> {
     await clock.sleep(Math.max(order.retryAfterMs, Math.min(POLL_MS.max, POLL_MS.first * 2 ** polls)), job.signal);
     order = await session.getOrder(order.url);
   }
-  await storeChain(deps, job, { chain: await session.download(order), key: keyPem });
+  return storeChain(deps, job, { chain: await session.download(order), key: keyPem });
 }
 
 interface Begun {

@@ -3,7 +3,8 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type RouteConfig, RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { type CertificateStatus, CertificateStatus_State as State } from "../../proto/gen/routes.ts";
-import { type NormalizedCertificate, certificateSource, isWildcard } from "../../proto/model/routes/certificates.ts";
+import { type NormalizedCertificate, certificateSource } from "../../proto/model/routes/certificates.ts";
+import { isWildcard } from "../../proto/model/routes/hosts.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export const ACME_IS_OFF = "ACME is not set up: run `tsswarm swarm update --acme-email ADDRESS --acme-agree-tos`";
@@ -24,7 +25,7 @@ export function certificateStatus(
   return { host, source, state: State.NONE, expiresAtMs: 0, message };
 }
 
-export function storedStatus(certificate: NormalizedCertificate, now: UnixMs): CertificateStatus {
+function storedStatus(certificate: NormalizedCertificate, now: UnixMs): CertificateStatus {
   const { chainPem, expiresAtMs, failure, host, source } = certificate;
   const about = { host, source, expiresAtMs, message: failureText(certificate) };
   if (chainPem === "") return { ...about, state: failure === undefined ? State.PENDING : State.FAILED };

@@ -5,6 +5,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
+import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
 import { URL_LOST } from "../../../proto/model/monitoring/webhook.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -44,6 +45,11 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       context,
       "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
     );
+  if (passphrase === "" && (await hasIssuedCertificates(context)))
+    warn(
+      context,
+      "WARNING: the routes' certificates and the keys that issue them are NOT in this backup: use --passphrase-file to include them.",
+    );
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,
@@ -69,6 +75,14 @@ async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
   const control = await context.control();
   return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
+}
+
+async function hasIssuedCertificates(context: Context): Promise<boolean> {
+  const pages = (await context.control()).listRoutes({ serviceIds: [] }, { signal: context.signal });
+  const all = await collectPages(pages).then(({ routes }) => routes, noneIfUnknown);
+  return all
+    .flatMap(({ certificates }) => certificates)
+    .some(({ source }) => source === RouteConfig_Tls.ACME || source === RouteConfig_Tls.INTERNAL);
 }
 
 /** A leader that does not support the call has no such objects. */

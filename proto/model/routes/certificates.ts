@@ -3,6 +3,7 @@
 import type { Certificate, Issuer } from "../../gen/certificates.ts";
 import type { Meta } from "../../gen/objects.ts";
 import { type AcmeConfig, type RouteConfig, RouteConfig_Tls } from "../../gen/route-specs.ts";
+import { isWildcard } from "./hosts.ts";
 
 export type NormalizedCertificate = Certificate & { readonly meta: Meta };
 export type NormalizedIssuer = Issuer & { readonly meta: Meta };
@@ -13,7 +14,7 @@ export function directoryUrl({ directoryUrl: url }: Pick<AcmeConfig, "directoryU
   return url === "" ? LETS_ENCRYPT : url;
 }
 
-/** Resolves TLS_AUTO for one of the route's hosts. */
+/** Resolves TLS_AUTO for one of the route's hosts. HTTP-01 cannot prove control of a wildcard. */
 export function certificateSource(
   { tls }: Pick<RouteConfig, "tls">,
   host: string,
@@ -21,9 +22,4 @@ export function certificateSource(
 ): RouteConfig_Tls {
   if (tls !== RouteConfig_Tls.AUTO) return tls;
   return acme?.agreeTos === true && !isWildcard(host) ? RouteConfig_Tls.ACME : RouteConfig_Tls.NONE;
-}
-
-/** HTTP-01 cannot prove control of a wildcard. */
-export function isWildcard(host: string): boolean {
-  return host.startsWith("*.");
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { whyText } from "../../../../deploy/cli/why.ts";
-import type { WhyResponse } from "../../../../proto/gen/control.ts";
+import { WhyResponse } from "../../../../proto/gen/control.ts";
 import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 
@@ -16,7 +16,7 @@ test("shows how long a task has been in its state, or when it ended", () => {
       status: TaskStatus.create({ state, atMs: 1_000 }),
     });
     const why = { task, hostname, reason: "", verdicts: [], remedies: [], history: [] };
-    const answer: WhyResponse = { reason: "", tasks: [why] };
+    const answer = { ...WhyResponse.create(), tasks: [why] };
     return whyText(answer, { ref: "web", nowMs: 61_000 }).split("\n", 1)[0] ?? "";
   };
   assert.equal(firstLine(TaskState.PENDING, ""), "web.1 (t): pending for about a minute");

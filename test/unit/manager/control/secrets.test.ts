@@ -9,6 +9,7 @@ import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts
 import type { Writes } from "../../../../manager/store/tx.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../../../proto/gen/control.ts";
+import { Issuer_Kind } from "../../../../proto/gen/certificates.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { UpdateUserRequest, UserSpec } from "../../../../proto/gen/users.ts";
@@ -42,7 +43,12 @@ function marked(value: unknown, [step, ...rest]: readonly string[], text: string
 
 /** Builds an object of the kind with all its secrets set. Its id is the kind's name. */
 function secretive(kind: Kind): { readonly id: string } {
-  const whole = KINDS[kind].normalize(KINDS[kind].message.create({ id: kind }) as never);
+  const base = {
+    id: kind,
+    ...(kind === "certificate" && { order: {} }),
+    ...(kind === "issuer" && { kind: Issuer_Kind.INTERNAL }),
+  };
+  const whole = KINDS[kind].normalize(KINDS[kind].message.create(base) as never);
   return marks(kind).reduce<unknown>(
     (object, { path, text }) => marked(object, path.split("."), text),
     whole,
@@ -191,7 +197,7 @@ for (const caller of [OPERATOR, WORKER]) {
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
     assert.deepEqual(
       KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
-      ["userCa"],
+      ["userCa", "issuer"],
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)

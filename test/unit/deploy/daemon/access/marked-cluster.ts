@@ -4,6 +4,7 @@
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Alert, Webhook } from "../../../../../proto/gen/alerts.ts";
+import { Issuer, Issuer_Kind } from "../../../../../proto/gen/certificates.ts";
 import { Attachment, NodeDescription, RegistryCredential } from "../../../../../proto/gen/objects.ts";
 import { RedisSetting } from "../../../../../proto/gen/redis.ts";
 import { Mount_Type, ServiceSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
@@ -129,6 +130,7 @@ function markCluster({ store }: FastCluster): Promise<void> {
       });
     tx.webhooks.create(KINDS.webhook.normalize(Webhook.create({ id: "w", origin: "https://LEAK_webhook" })));
     tx.alerts.create(KINDS.alert.normalize(Alert.create({ id: "a", objectType: "node", reason: "LEAK_alert" })));
+    tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: "i", kind: Issuer_Kind.INTERNAL, key: "LEAK_ca" })));
     tx.redisSettings.create(KINDS.redisSetting.normalize(RedisSetting.create({ id: "r", address: "LEAK_redis" })));
     const login = RegistryCredential.create({ id: "l", spec: { registry: "LEAK_registry", username: "LEAK_login" } });
     tx.registryCredentials.create(KINDS.registryCredential.normalize(login));

@@ -1,0 +1,254 @@
+// Tests ACME orders and the internal CA: leader changes, renewal, backoff and changes of settings.
+
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { test } from "node:test";
+import { AcmeError } from "../../../../manager/certificates/acme.ts";
+import { draftStore } from "../../../../manager/membership/initial-state.ts";
+import type { Store } from "../../../../manager/store/store.ts";
+import { withUpdate } from "../../../../manager/store/with-update.ts";
+import { RouteConfig_Tls as Tls } from "../../../../proto/gen/route-specs.ts";
+import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
+import { HOST } from "../../../support/certificate-cluster.ts";
+import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { ACME, HOUR_MS, MINUTE_MS, type Stage, stage } from "./fake-ca.ts";
+
+/** Replaces the leader at the nth point before or after a request or a commit. Returns whether that was reached. */
+async function dieAt({ ca, cluster, lead }: Stage, nth: number): Promise<() => boolean> {
+  let points = 0;
+  const point = (): void => {
+    if (points++ !== nth) return;
+    void lead();
+    throw new Error("the leader died");
+  };
+  const update: Store["update"] = async (write) => {
+    point();
+    const result = await cluster.store.update(write);
+    point();
+    return result;
+  };
+  ca.intercept = point;
+  await lead({ store: withUpdate(cluster.store, update) });
+  return () => points > nth;
+}
+
+async function ordered(s: Stage): Promise<Stage> {
+  await s.cluster.setAcme(ACME);
+  await s.cluster.route("shop", {});
+  return s;
+}
+
+for (const isRenewal of [false, true])
+  test(`a leader change at any point of ${isRenewal ? "a renewal" : "an order"} gives one certificate`, async (t) => {
+    let nth = 0;
+    for (let hasDied = true; hasDied; nth += 1) {
+      const s = await stage(t);
+      s.ca.lifetimeMs = 30_000;
+      if (isRenewal) await (await ordered(s)).nextChain();
+      const died = await dieAt(s, nth);
+      if (!isRenewal) await ordered(s);
+      await s.nextChain(1_000);
+      await s.clock.advance(5_000);
+      hasDied = died();
+      const { challengeToken, failure, order } = s.cluster.certificate() ?? assert.fail();
+      assert.deepEqual(
+        { nth, issued: s.ca.issued, accounts: s.ca.accounts.size, challengeToken, failure, order },
+        { nth, issued: isRenewal ? 2 : 1, accounts: 1, challengeToken: "", failure: undefined, order: undefined },
+      );
+      await s.cluster.stop();
+    }
+    assert.ok(nth > 20, `only ${nth} points`);
+  });
+
+test("a cluster without routes has no timer, account or certificate", async (t) => {
+  const { ca, clock, cluster } = await stage(t);
+  await cluster.setAcme(ACME);
+  await clock.advance(HOUR_MS);
+  const view = cluster.store.view();
+  assert.deepEqual([clock.pending, ca.calls.length, view.issuers.count(), view.certificates.count()], [0, 0, 0, 0]);
+});
+
+test("a certificate is renewed at two thirds of its lifetime, and names the one that it replaces", async (t) => {
+  const { ca, nextChain } = await ordered(await stage(t));
+  const first = await nextChain();
+  await nextChain(10 * MINUTE_MS);
+  const [before = 0, after = 0] = ca.times("createOrder");
+  assert.equal(Math.round((after - before) / MINUTE_MS), 6 * 60);
+  assert.deepEqual([[...ca.replaced], ca.times("renewalWindow").length > 0], [[first], true]);
+});
+
+test("the CA's window moves a renewal, but one in the past causes no loop", async (t) => {
+  const { ca, clock, cluster, nextChain, until } = await ordered(await stage(t));
+  const startMs = clock.now();
+  ca.window = { startAtMs: startMs + 4 * HOUR_MS, endAtMs: startMs + 5 * HOUR_MS, retryAfterMs: HOUR_MS };
+  await nextChain();
+  await until(() => ca.times("renewalWindow").length === 2, MINUTE_MS);
+  const { renewAtMs = 0 } = cluster.certificate() ?? {};
+  assert.ok(ca.window.startAtMs <= renewAtMs && renewAtMs <= ca.window.endAtMs);
+  ca.window = { startAtMs: 0, endAtMs: 1, retryAfterMs: HOUR_MS };
+  await nextChain(MINUTE_MS);
+  assert.ok(clock.now() < startMs + 3 * HOUR_MS);
+  await clock.advance(HOUR_MS - 5 * MINUTE_MS);
+  assert.equal(ca.issued, 2);
+});
+
+test("failed validations stay below five an hour across leaders, and a retry skips the wait", async (t) => {
+  const { ca, clock, cluster, lead, nextChain } = await ordered(await stage(t));
+  ca.isReachable = () => false;
+  for (let turn = 0; turn < 30; turn += 1) await clock.advance(10 * MINUTE_MS).then(() => lead());
+  const times = ca.times("validate");
+  assert.ok(times.length >= 6 && times.slice(4).every((atMs, index) => atMs - (times[index] ?? 0) > HOUR_MS));
+  assert.equal(cluster.status().state, State.FAILED);
+  assert.match(cluster.status().message, /^port 80 of shop.example.com \(192.0.2.1\).* refused \(next attempt at /);
+  const { certificates } = await cluster.control.why({ ref: "shop" }, LOCAL);
+  assert.deepEqual(certificates, [`${HOST} has no certificate: ${cluster.status().message}`]);
+  ca.isReachable = () => true;
+  await cluster.control.retryCertificate({ host: HOST }, LOCAL);
+  await nextChain();
+  assert.deepEqual((await cluster.control.why({ ref: "shop" }, LOCAL)).certificates, []);
+  await assert.rejects(
+    cluster.control.retryCertificate({ host: HOST }, LOCAL),
+    refusal("FailedPrecondition", /no order/),
+  );
+  await assert.rejects(cluster.control.retryCertificate({ host: "other" }, LOCAL), refusal("NotFound", /other/));
+});
+
+test("Retry-After outlives the leader and the service", async (t) => {
+  const { ca, clock, cluster, lead, nextChain, until } = await ordered(await stage(t));
+  ca.intercept = (step) => {
+    if (step === "createOrder") throw new AcmeError("slow down", { status: 429, retryAfterMs: 3 * HOUR_MS });
+  };
+  await until(() => cluster.status().state === State.FAILED);
+  ca.intercept = () => undefined;
+  await cluster.remove("shop");
+  await clock.advance(MINUTE_MS);
+  await lead();
+  await cluster.route("again", {});
+  await nextChain(MINUTE_MS);
+  const [first = 0, second = 0] = ca.times("createOrder");
+  assert.equal(second - first, 3 * HOUR_MS);
+});
+
+test("a missing DNS record is explained, and delays the order for minutes only", async (t) => {
+  const { ca, clock, cluster, lead, nextChain } = await stage(t);
+  await lead({ lookup: () => Promise.resolve([]) });
+  await cluster.setAcme({ ...ACME, directoryUrl: "" });
+  await cluster.route("shop", {});
+  await clock.advance(5 * MINUTE_MS);
+  assert.match(cluster.status().message, /has no DNS record/);
+  assert.deepEqual(ca.calls, []);
+  await nextChain(1_000);
+});
+
+test("validation waits for the routers, but one that is stuck does not block it for good", async (t) => {
+  const s = await stage(t);
+  let behind = ["n1", "n2"];
+  await s.lead({ routers: { routerIds: () => ["n1", "n2"], untilCertificateServed: () => Promise.resolve(behind) } });
+  await ordered(s);
+  await s.clock.advance(MINUTE_MS);
+  assert.match(s.cluster.status().message, /^no router serves/);
+  assert.deepEqual(s.ca.times("validate"), []);
+  behind = ["n2"];
+  await s.nextChain(1_000);
+  assert.equal(s.ca.orders.length, 1);
+});
+
+test("at most four orders run at once", async (t) => {
+  const { ca, clock, cluster, until } = await stage(t);
+  const gate = Promise.withResolvers<undefined>();
+  ca.intercept = (step) => (step === "createOrder" ? gate.promise : undefined);
+  const hosts = Array.from({ length: 10 }, (_, index) => `h${index}.example.com`);
+  await cluster.setAcme(ACME);
+  await cluster.route("shop", { hosts });
+  await clock.advance(MINUTE_MS);
+  const started = ca.times("createOrder").length;
+  gate.resolve(undefined);
+  await until(() => hosts.every((host) => cluster.status({}, host).state === State.VALID));
+  assert.deepEqual([started, ca.issued, ca.accounts.size], [4, 10, 1]);
+});
+
+test("another directory replaces the certificate without a gap, and another email does not", async (t) => {
+  const { ca, clock, cluster, nextChain } = await ordered(await stage(t));
+  const first = await nextChain();
+  await cluster.setAcme({ ...ACME, email: "new@example.com" });
+  await clock.advance(MINUTE_MS);
+  assert.equal(ca.issued, 1);
+  ca.isReachable = () => false;
+  await cluster.setAcme({ ...ACME, directoryUrl: "https://other.test/dir" });
+  await clock.advance(10_000);
+  assert.deepEqual([cluster.certificate()?.chainPem, cluster.status().state], [first, State.VALID]);
+  ca.isReachable = () => true;
+  await nextChain(1_000);
+  assert.deepEqual([ca.accounts.size, ca.replaced.size], [2, 0]);
+});
+
+test("returning to the first directory during an order keeps its certificate", async (t) => {
+  const { ca, clock, cluster, nextChain, until } = await ordered(await stage(t));
+  await nextChain();
+  ca.intercept = (step) => {
+    if (step === "getChallenge") throw new AcmeError("the CA is down");
+  };
+  await cluster.setAcme({ ...ACME, directoryUrl: "https://other.test/dir" });
+  await until(() => cluster.certificate()?.failure !== undefined);
+  ca.intercept = () => undefined;
+  await cluster.setAcme(ACME);
+  await clock.advance(MINUTE_MS);
+  assert.deepEqual([ca.orders.length, cluster.certificate()?.order, cluster.status().message], [2, undefined, ""]);
+});
+
+test("a CA that has lost the account or the order gets new ones", async (t) => {
+  for (const lose of ["accounts", "orders"]) {
+    const { ca, nextChain } = await ordered(await stage(t));
+    ca.intercept = (step) => {
+      if (step !== "getOrder") return;
+      ca.intercept = () => undefined;
+      if (lose === "accounts") ca.accounts.clear();
+      else ca.orders.length = 0;
+    };
+    await nextChain(1_000);
+    assert.deepEqual([ca.issued, ca.times("createOrder").length], [1, 2]);
+  }
+});
+
+test("with ACME off, a certificate is served until it expires", async (t) => {
+  const { ca, clock, cluster, nextChain } = await ordered(await stage(t));
+  await nextChain();
+  await cluster.setAcme({});
+  await clock.advance(8 * HOUR_MS);
+  assert.equal(cluster.status().state, State.VALID);
+  assert.match(cluster.status().message, /ACME is not set up/);
+  await clock.advance(2 * HOUR_MS);
+  assert.deepEqual([cluster.status().state, cluster.certificate(), ca.issued], [State.NONE, undefined, 1]);
+});
+
+test("a certificate outlives its service without being renewed, until it expires", async (t) => {
+  const { ca, clock, cluster, nextChain } = await ordered(await stage(t));
+  const first = await nextChain();
+  await cluster.remove("shop");
+  await clock.advance(HOUR_MS);
+  assert.notEqual(cluster.certificate()?.unusedSinceMs, 0);
+  await cluster.route("again", {});
+  await clock.advance(MINUTE_MS);
+  assert.partialDeepStrictEqual(cluster.certificate(), { chainPem: first, unusedSinceMs: 0 });
+  await cluster.remove("again");
+  await clock.advance(8 * HOUR_MS);
+  assert.deepEqual([cluster.certificate(), ca.issued], [undefined, 1]);
+});
+
+test("one internal CA signs exact and wildcard hosts, and a backup without secrets has no key", async (t) => {
+  const { clock, cluster, until } = await stage(t);
+  await assert.rejects(cluster.control.getRouteCa({}, LOCAL), refusal("NotFound", /tls=internal/));
+  const hosts = [HOST, "*.example.org"];
+  await cluster.route("shop", { hosts, tls: Tls.INTERNAL });
+  await until(() => hosts.every((host) => cluster.status({}, host).state === State.VALID), 0);
+  const root = new X509Certificate((await cluster.control.getRouteCa({}, LOCAL)).certPem);
+  for (const host of hosts) {
+    const leaf = new X509Certificate(cluster.certificate(host)?.chainPem ?? "");
+    assert.deepEqual([leaf.verify(root.publicKey), leaf.subjectAltName, leaf.ca], [true, `DNS:${host}`, false]);
+  }
+  assert.match(Buffer.concat([...cluster.store.save("whole")]).toString(), /PRIVATE KEY/);
+  const bytes = Buffer.concat([...cluster.store.save("without secrets")]);
+  assert.doesNotMatch(bytes.toString(), /PRIVATE KEY/);
+  const restored = await stage(t, draftStore(clock, { bytes, index: cluster.store.view().version }));
+  await restored.nextChain(0);
+});
