@@ -74,6 +74,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       "Run three replicas and publish port 80 as 8080",
       "tsswarm service create --name web --replicas 3 -p 8080:80 nginx",
     ],
+    ["Serve a host name from port 80", "tsswarm service create --name shop --route shop.example.com:80 nginx"],
     ["Store data in a named volume", "tsswarm service create --name cache --mount source=data,target=/data redis"],
     ["Run one task on every node", "tsswarm service create --name proxy --mode global nginx"],
     ["Run a job every day", "tsswarm service create --name report --mode replicated-job --schedule @daily report:1"],

@@ -48,6 +48,10 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
   },
   network: async (context) =>
     (await (await context.networks()).list([], { clusterView: false })).map(({ Name }) => Name),
+  route: async (context, signal) => {
+    const { fetchRouting } = await import("../route/status.ts");
+    return (await fetchRouting({ ...context, signal }, [])).sites.map(({ name }) => name);
+  },
   user: async (context, signal) => {
     const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
     return users.map(({ spec }) => spec?.name);

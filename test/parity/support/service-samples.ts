@@ -114,6 +114,14 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
     },
     { cli: "min=6,max=5,cpu=1", stack: { min: 6, max: 5, cpu: 1 } },
   ),
+  "service.routes": sample(
+    "--route - x-tsswarm.routes",
+    {
+      cli: "host=A.example,path=/api/,port=80,sticky",
+      stack: [{ hosts: "a.example", path: "/api", port: 80, sticky: true }],
+    },
+    "10.0.0.1:80",
+  ),
   "service.rebalance": sample("--rebalance - x-tsswarm.rebalance", "auto=3", "auto=0"),
 
   "mode.replicas": sample("--replicas Mode.Replicated.Replicas deploy.replicas", 0, 100_001),

@@ -54,7 +54,7 @@ test("a host has one source of certificates, which a route needs for tls=acme an
   await cluster.accepts("swarm update --acme-email ops@example.com --acme-agree-tos");
   assert.equal(await cluster.accepts("service update --route-add y.test:80,tls=acme b"), "");
   assert.match(await cluster.accepts("service update --route-add *.y.test:80 b"), /cannot issue a wildcard/);
-  await cluster.rejects("swarm update --acme-agree-tos=false", /route y\.test needs it/);
+  await cluster.rejects("swarm update --acme-off", /route y\.test needs it/);
 });
 
 test("routers and published ports exclude each other, but only while there are routes", async () => {

@@ -1,0 +1,118 @@
+// Routes as users meet them: the CLI, stack files, a deployer and Docker's API, with real routers.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { spawn } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
+import type { Ran } from "../cluster/support/program.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { ApiClient } from "../support/api-client.ts";
+import { certificateFor } from "../support/route-cluster.ts";
+
+const DEMO = "tsswarm/demo:1";
+const QUICK = "--update-monitor 100ms --rollback-monitor 100ms --stop-grace-period 1s";
+
+const lab = await openTestLab({ name: "routes", workers: 1 });
+
+function run(line: string): Promise<string> {
+  return lab.run(...line.split(" "));
+}
+
+function assertFails({ code, stderr }: Ran, reason: RegExp): void {
+  assert.match(stderr, reason);
+  assert.equal(code, 1);
+}
+
+/** The status from each router, without any retry. */
+async function statuses(url: string): Promise<string> {
+  const from = async (router: string): Promise<string> => {
+    const { stdout } = await lab.on("m1", [
+      ...["curl", "-sk", "--noproxy", "*", "--max-time", "10", "-o", "/dev/null", "-w", "%{http_code}"],
+      ...["--connect-to", `::${lab.address(router)}:`, url],
+    ]);
+    return stdout;
+  };
+  return (await Promise.all(["m1", "w1"].map(from))).join(" ");
+}
+
+function untilStatuses(url: string, expected: string): Promise<boolean> {
+  return eventually(
+    async () => ((await statuses(url)) === expected ? true : undefined),
+    () => `${url} returns ${expected}`,
+  );
+}
+
+test("a port that is in use fails the command, and the route is served once it is free", async () => {
+  const listen = 'require("node:net").createServer().listen(80, () => console.log("listening"))';
+  const netns = `--net=/run/netns/${labNodePaths(lab.lab.name, "w1").netns}`;
+  const holder = spawn("nsenter", [netns, process.execPath, "-e", listen], { stdio: ["ignore", "pipe", "inherit"] });
+  try {
+    await once(holder.stdout, "data");
+    const created = await lab.tsswarm(
+      "m1",
+      `service create --name web --route web.test:80 ${QUICK} ${DEMO}`.split(" "),
+    );
+    assertFails(created, /only plain HTTP is served for web\.test[^]*router \S*w1: port 80 is in use/);
+    assert.match(await run("route ls"), /web\.test +web +80 +1 +none +1\/2/);
+  } finally {
+    holder.kill();
+  }
+  await untilStatuses("http://web.test/", "200 200");
+});
+
+test("a route is served as soon as an update or a rollback returns, and a conflict is rejected", async () => {
+  const updated = await run("service update --route-rm web.test --route-add www.test:80,tls=internal web");
+  assert.match(updated, /Service web is served at https:\/\/www\.test\n$/);
+  assert.equal(await statuses("https://www.test/"), "200 200");
+  assert.equal(await statuses("http://web.test/"), "404 404");
+  assertFails(await lab.tsswarm("m1", ["service", "create", "--route", "www.test:81", DEMO]), /in use by service web/);
+  assert.match(await run("service rollback web"), /served at http:\/\/web\.test\n$/);
+  assert.equal(await statuses("http://web.test/"), "200 200");
+});
+
+test("an update through Docker's API keeps the routes", async () => {
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
+  const { Spec, Version } = await api.ok<{ Spec: object; Version: { Index: number } }>("GET /services/web");
+  await api.ok(`POST /services/web/update?version=${Version.Index}`, {
+    ...Spec,
+    Routes: undefined,
+    Labels: { a: "b" },
+  });
+  assert.match(await run("service inspect --pretty web"), /a=b[^]*Routes:\n - web\.test:80\n/);
+  assert.equal(await statuses("http://web.test/"), "200 200");
+});
+
+test("a deployer's stack is served with its own certificate once its hosts are granted", async () => {
+  const env = { TSSWARM_CONTEXT_DATA: await run(`user create --role deployer --stack shop --allow image=* ci`) };
+  const ci = (line: string): Promise<Ran> =>
+    lab.on("w1", ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...line.split(" ")], {
+      env,
+    });
+  const deploy = async (routes: readonly unknown[]): Promise<Ran> => {
+    const web = { image: DEMO, deploy: { update_config: { monitor: "100ms" } }, "x-tsswarm": { routes } };
+    const file = { services: { web: { ...web, stop_grace_period: "1s" } }, secrets: { site: { file: "./site.pem" } } };
+    await writeFile(`${lab.scratch}/compose.yml`, JSON.stringify(file));
+    return ci(`stack deploy -c ${lab.scratch}/compose.yml shop`);
+  };
+  await writeFile(`${lab.scratch}/site.pem`, await certificateFor("a.shop.test"));
+  const routes = [{ hosts: "a.shop.test", port: 80, cert: "site" }];
+  assertFails(await deploy(routes), /requires the grant host=a\.shop\.test/);
+  await run("user update --allow-add host=*.shop.test ci");
+  const deployed = await deploy(routes);
+  assert.match(deployed.stdout, /Service shop_web is served at https:\/\/a\.shop\.test\n/, deployed.stderr);
+  assert.equal(await statuses("https://a.shop.test/"), "200 200");
+  assert.match((await ci("route ls")).stdout, /a\.shop\.test +shop_web +80 +1 +secret +valid .* 2\/2/);
+  assert.equal((await deploy([])).code, 0);
+  await untilStatuses("http://a.shop.test/", "404 404");
+});
+
+test("routers follow their ports and constraints", async () => {
+  await run("swarm update --router-http-port 8080 --router-constraint-add node.role==worker");
+  assert.match(await run("info"), /Routers:\n +Constraints:\n +- node\.role==worker\n +HTTP Port: +8080/);
+  await untilStatuses("http://web.test:8080/", "000 200");
+  assert.equal(await run("route ls --format {{.URL}},{{.Service}}"), "http://web.test:8080,web\n");
+});
