@@ -39,7 +39,10 @@ export function* listRoutes(deps: ListRoutesDeps, { serviceIds }: ListRoutesRequ
       ? view.services.all()
       : [...new Set(serviceIds)].flatMap((id) => view.services.get(id) ?? []);
   const rows = [
-    ...(serviceIds.length === 0 ? dashboardEntries(config) : []).map((entry) => ({ entry, index: 0 })),
+    ...(serviceIds.length === 0 || serviceIds.includes("") ? dashboardEntries(config) : []).map((entry) => ({
+      entry,
+      index: 0,
+    })),
     ...services.flatMap((service) => routeEntries(service).map((entry, index) => ({ entry, index }))),
   ];
   const statuses = rows

@@ -68,7 +68,11 @@ async function compare(lab: BenchLab, router: Proxy, caddy: Proxy): Promise<read
 async function microsPerRequest(lab: BenchLab, { caPem, pids, port }: Proxy): Promise<number> {
   const used = (): number => pids.reduce((sum, pid) => sum + cpuMs(pid), 0);
   const beforeMs = used();
-  const { errors, failed, requests } = await startLoad(lab, { ...LOAD, caPem, routers: [{ address: "127.0.0.1", port }] })();
+  const { errors, failed, requests } = await startLoad(lab, {
+    ...LOAD,
+    caPem,
+    routers: [{ address: "127.0.0.1", port }],
+  })();
   if (failed > 0) throw new Error(`${failed} requests to port ${port} failed: ${errors.join("; ")}`);
   return Math.round(((used() - beforeMs) * 1_000) / requests);
 }

@@ -40,7 +40,12 @@ export const bench: Bench = (signal) =>
         { what: "reloads to replace one task", unit: "reloads", ours: after.reloads - before.reloads, runs: CHANGES },
         { what: "replacing one task among 1,000 routes", unit: "ms", ...times, runs: CHANGES },
         { what: "idle CPU of HAProxy and the daemon", unit: "%", ours: ((used() - usedMs) * 100) / IDLE_MS, runs: 1 },
-        { what: "memory of HAProxy's worker", unit: "MB", ours: Math.round(memoryOf(after.current).residentMb), runs: 1 },
+        {
+          what: "memory of HAProxy's worker",
+          unit: "MB",
+          ours: Math.round(memoryOf(after.current).residentMb),
+          runs: 1,
+        },
       ];
     },
     signal,

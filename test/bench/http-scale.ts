@@ -70,5 +70,10 @@ async function step(lab: BenchLab, signal: AbortSignal): Promise<BenchRow> {
     await lab.tsswarm(["service", "rm", "shop"], signal);
     await lab.until((view) => (view.service("shop") === undefined ? true : undefined));
   }
-  return { what: "fivefold load, until enough replicas are requested", unit: "ms", ours: Math.round(median(times)), runs: STEPS };
+  return {
+    what: "fivefold load, until enough replicas are requested",
+    unit: "ms",
+    ours: Math.round(median(times)),
+    runs: STEPS,
+  };
 }

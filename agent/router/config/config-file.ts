@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
 import { CERTIFICATE_LIST } from "./certificates.ts";
+import { DASHBOARD_BACKEND } from "./dashboard.ts";
 import { HOLD_FILE, HOLD_SCRIPT } from "./hold.ts";
 import type { Plan } from "./plan.ts";
 import { frontendRules } from "./rules.ts";
@@ -83,6 +84,7 @@ function proxies(settings: Settings): string[] {
       ...frontendRules(settings),
     ]),
     ...section("backend next", NEXT),
+    ...(settings.dashboard === undefined ? [] : section(`backend ${DASHBOARD_BACKEND}`, settings.dashboard.lines)),
     ...section("backend requests", ["stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0"]),
     ...section("backend held", ["stick-table type string len 15 size 100k expire 10s store conn_cur"]),
     ...section("backend latency", [

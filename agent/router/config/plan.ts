@@ -6,6 +6,7 @@ import { RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-spec
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
 import type { RoutingTable } from "../types.ts";
 import { type CertificateFile, certificateFile } from "./certificates.ts";
+import { DASHBOARD_BACKEND, dashboardBackend } from "./dashboard.ts";
 import { FLAGS, type Maps, SHARE_UNITS, allowKeys, emptyMaps, printRoute, routeKey } from "./maps.ts";
 import { type Server, type Target, targetsOf } from "./servers.ts";
 import { UnsafeEntry, attempt, checked, checkedRange, perEntry } from "./tokens.ts";
@@ -65,10 +66,15 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
       problems.push(`cannot serve a route of service ${entry.serviceName}: ${route.message}`);
       continue;
     }
-    const backend = backendFor(route.identity);
+    const dashboard = entry.dashboard && dashboardBackend(entry.dashboard);
+    if (dashboard instanceof UnsafeEntry) {
+      problems.push(`cannot serve the dashboard's route: ${dashboard.message}`);
+      continue;
+    }
+    const backend = dashboard === undefined ? backendFor(route.identity) : DASHBOARD_BACKEND;
     if (backend === undefined) continue;
     const { canaries, servers, share } = balance(entry, targets.get(entry.id) ?? []);
-    backends.set(backend, { route: entry, servers });
+    if (dashboard === undefined) backends.set(backend, { route: entry, servers });
     for (const [index, { name }] of canaries.entries()) maps.servers.set(`${backend}:${index}`, name);
     if (entry.config?.sticky === true)
       for (const { cookie, enabled, name } of servers) if (enabled) maps.servers.set(`${backend}:${cookie}`, name);

@@ -3,6 +3,7 @@
 import { printCidr } from "../../../proto/base/ip.ts";
 import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
+import type { DashboardBackend } from "./dashboard.ts";
 import { checkedPort, checkedRange } from "./tokens.ts";
 
 export interface Ports {
@@ -16,12 +17,14 @@ export interface Settings extends Ports {
   readonly proxyProtocol: boolean;
   readonly accessLog: boolean;
   readonly confinement: readonly string[];
+  /** Undefined without a route for the dashboard. */
+  readonly dashboard?: DashboardBackend | undefined;
 }
 
 /** Throws UnsafeEntry. */
 export function settingsOf(
   config: RouterConfig | undefined,
-  host: Pick<Settings, "addresses" | "confinement">,
+  host: Pick<Settings, "addresses" | "confinement" | "dashboard">,
 ): Settings {
   const { httpPort, httpsPort } = routerPorts(config);
   return {

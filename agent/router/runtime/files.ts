@@ -24,8 +24,9 @@ export class ConfigFiles {
       await mkdir(join(this.#directory, name), { recursive: true, mode: 0o700 });
   }
 
-  async writeRouting(config: string, maps: Maps): Promise<void> {
-    await this.#write(HOLD_FILE, HOLD_SCRIPT);
+  async writeRouting(config: string, maps: Maps, others: Readonly<Record<string, string>> = {}): Promise<void> {
+    for (const [name, content] of Object.entries({ [HOLD_FILE]: HOLD_SCRIPT, ...others }))
+      await this.#write(name, content);
     for (const name of MAP_NAMES)
       await this.#write(mapFile(name), Array.from(maps[name], ([key, value]) => `${key} ${value}\n`).join(""));
     await this.#write(CONFIG_FILE, config);

@@ -3,6 +3,7 @@
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
+import { dashboardOf } from "../config/dashboard.ts";
 import { type Plan, planRouting } from "../config/plan.ts";
 import { type Settings, settingsOf } from "../config/settings.ts";
 import { readTable } from "../traffic/statistics.ts";
@@ -97,7 +98,7 @@ export class Reconciler {
     const assignment = new BackendAssignment(before, busy);
     let plan = planRouting({ ...desired, backendFor: (identity) => assignment.backendFor(identity) });
     const layout = layoutOf(settings, assignment.countFor(before?.layout?.backendCount ?? 0));
-    await this.#files.writeRouting(renderConfig(settings, layout, plan), plan.maps);
+    await this.#files.writeRouting(renderConfig(settings, layout, plan), plan.maps, settings.dashboard?.files);
 
     let state = before;
     let isComplete = true;
@@ -128,7 +129,8 @@ export class Reconciler {
     table: RoutingTable,
   ): Promise<{ readonly settings: Settings; readonly obstacle: string | undefined }> {
     const addresses = (this.#addresses ??= await wildcardAddresses());
-    const settings = settingsOf(table.router?.config, { addresses, confinement: this.#options.process.confinement });
+    const { confinement } = this.#options.process;
+    const settings = settingsOf(table.router?.config, { addresses, confinement, dashboard: dashboardOf(table) });
     const own = this.#state?.layout;
     const obstacle = await portProblem(settings, own);
     if (obstacle === undefined) return { settings, obstacle };

@@ -2,6 +2,7 @@
 
 import type { TrafficSample } from "../../../proto/gen/routes.ts";
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
+import { DASHBOARD_BACKEND } from "../config/dashboard.ts";
 import type { Plan } from "../config/plan.ts";
 import { taskOf } from "../config/servers.ts";
 import type { Worker } from "../runtime/worker.ts";
@@ -34,6 +35,7 @@ export class WorkerMeter {
     }
     for (const [backend, row] of this.#requests) if (row["conn_cur"] !== 0) active.add(backend);
     for (const { backend, open } of this.#servers.values()) if (open > 0) active.add(backend);
+    active.delete(DASHBOARD_BACKEND);
     const servers = await readServers(worker, active);
     const answered = [...servers].filter(([name, now]) => now.responses !== (this.#servers.get(name)?.responses ?? 0));
     const selections =

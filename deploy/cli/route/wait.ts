@@ -42,7 +42,12 @@ export async function untilServed(
     if (down.length > 0) warn(context, `WARNING: these routers are down: ${shortList(down, SHOWN_MAX)}`);
     if (quiet) return;
     for (const { route, url } of sites)
-      print(context, sanitizeText(`Service ${route.serviceName} is served at ${url}`));
+      print(
+        context,
+        sanitizeText(
+          `${route.serviceId === "" ? "The dashboard" : `Service ${route.serviceName}`} is served at ${url}`,
+        ),
+      );
   } catch (error) {
     if (!isSwarmError(error, "Cancelled") && !(error instanceof Error && error.name === "AbortError")) throw error;
     print(context, "Operation continuing in background.\nUse `tsswarm route ls` to check progress.");

@@ -1,10 +1,11 @@
-// The --router-* flags of `swarm init` and `swarm update`.
+// The --router-* flags of `swarm init` and `swarm update`, and --dashboard-route.
 
 import type { Command } from "commander";
 import { parseDuration } from "../../../proto/base/units.ts";
-import { RouterConfig } from "../../../proto/gen/route-specs.ts";
+import { type RouteConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
+import { parseDashboardRoute } from "../../../proto/model/routes/text.ts";
 import { parseRange } from "../../../proto/model/routes/validate.ts";
 import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
@@ -24,6 +25,7 @@ export interface RouterOptions {
   readonly routerProxyProtocol?: boolean;
   readonly routerAccessLog?: boolean;
   readonly routerDrainDelay?: string;
+  readonly dashboardRoute?: string;
 }
 
 export function addRouterFlags(command: Command): Command {
@@ -50,9 +52,18 @@ export function addRouterFlags(command: Command): Command {
     .option("--router-trusted-proxy-rm <list>", "Remove a trusted proxy", each(parseRange));
 }
 
-/** Only the --router-* flags. Undefined if there are none. */
+/** Not for `swarm init`, because the route needs a certificate source first. */
+export function addDashboardRouteFlag(command: Command): Command {
+  return command.option(
+    "--dashboard-route <route>",
+    'Serve the team dashboard through the routers (HOST[,tls=internal][,cert=SECRET][,allow=CIDR], or "none")',
+    validatedBy(dashboardOf),
+  );
+}
+
+/** Only these flags. Undefined if there are none. */
 export function routerFlagsOf(options: RouterOptions): RouterOptions | undefined {
-  const given = Object.entries(options).filter(([key]) => key.startsWith("router"));
+  const given = Object.entries(options).filter(([key]) => key.startsWith("router") || key === "dashboardRoute");
   return given.length === 0 ? undefined : Object.fromEntries(given);
 }
 
@@ -60,7 +71,7 @@ export function routerFlagsOf(options: RouterOptions): RouterOptions | undefined
 export function changedRouter(stored: RouterConfig | undefined, options: RouterOptions): RouterConfig | undefined {
   if (routerFlagsOf(options) === undefined) return stored;
   const before = stored ?? RouterConfig.create();
-  const { routerDrainDelay, routerHttpPort, routerHttpsPort } = options;
+  const { dashboardRoute, routerDrainDelay, routerHttpPort, routerHttpsPort } = options;
   const defaults = routerPorts(undefined);
   const portOf = (text: string | undefined, key: keyof typeof defaults): number =>
     text === undefined ? before[key] : port(text) === defaults[key] ? 0 : port(text);
@@ -80,6 +91,7 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
     }),
     httpPort: portOf(routerHttpPort, "httpPort"),
     httpsPort: portOf(routerHttpsPort, "httpsPort"),
+    dashboard: dashboardRoute === undefined ? before.dashboard : dashboardOf(dashboardRoute),
     proxyProtocol: options.routerProxyProtocol ?? before.proxyProtocol,
     accessLog: options.routerAccessLog ?? before.accessLog,
     drainDelayMs: routerDrainDelay === undefined ? before.drainDelayMs : parseDuration(routerDrainDelay),
@@ -115,6 +127,10 @@ function changedList(before: readonly string[], { add = [], keyOf, noun, remove 
 
 function each(check: (text: string) => unknown): typeof collect {
   return (value, previous) => collect(validatedBy(check)(value), previous);
+}
+
+function dashboardOf(text: string): RouteConfig | undefined {
+  return text === "none" ? undefined : parseDashboardRoute(text);
 }
 
 function port(text: string): number {

@@ -22,7 +22,7 @@ import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
-import { checkRouterFlags, routerFlagsOf } from "./router.ts";
+import { addDashboardRouteFlag, checkRouterFlags, routerFlagsOf } from "./router.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
   active: NodeSpec_Availability.ACTIVE,
@@ -157,7 +157,7 @@ export function addSwarm(command: Command, context: Context): void {
   addTokenCommands(command, context);
 
   const update = addAcmeOff(addSettings(command.command("update").description("Update the swarm")));
-  addRedisFlags(addPoolUpdateFlags(update))
+  addRedisFlags(addPoolUpdateFlags(addDashboardRouteFlag(update)))
     .option(
       "--task-history-bytes <bytes>",
       "Maximum size of the task history per service (default 1MiB)",

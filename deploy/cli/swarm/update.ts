@@ -12,6 +12,7 @@ import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts"
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
+import { untilServed } from "../route/wait.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
@@ -100,16 +101,20 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   const redis = await redisRequest(context, options);
   const flags = Object.keys(options).map((key) => `--${key.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`);
   const applied: string[] = [];
+  const { dashboardRoute, ...others } = options;
   try {
     if (redis !== undefined) {
       await control.setRedis(redis, { signal });
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
-    const settings = flags.filter((flag) => !/^--(redis|webhook|acme)/.test(flag));
-    if (settings.length > 0) await changeSettings(context, options);
+    const settings = flags.filter((flag) => !/^--(redis|webhook|acme|dashboard)/.test(flag));
+    if (settings.length > 0) await changeSettings(context, others);
     applied.push(...settings);
     await changeAcme(context, acme);
     applied.push(...flags.filter((flag) => flag.startsWith("--acme")));
+    // After ACME, from which its certificate may come.
+    if (dashboardRoute !== undefined) await changeSettings(context, { dashboardRoute });
+    applied.push(...flags.filter((flag) => flag.startsWith("--dashboard")));
     // Webhook changes print their own results.
     await changeWebhooks(context, webhooks);
   } catch (error) {
@@ -118,6 +123,8 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   }
   print(context, "Swarm updated.");
   await warnWithoutRouters(context, options);
+  if (dashboardRoute !== undefined && dashboardRoute !== "none")
+    await untilServed(context, { serviceIds: [""], quiet: false });
   if (options.networkIsolation !== undefined) await reportIsolation(context, options.networkIsolation);
 }
 

@@ -16,6 +16,7 @@ export function routerSections(config: RouterConfig | undefined): readonly Secti
     ["PROXY Protocol", String(config.proxyProtocol)],
     ["Access Log", String(config.accessLog)],
     ["Drain Delay", printDuration(config.drainDelayMs)],
+    ["Dashboard", config.dashboard?.hosts ?? []],
   ];
   return [["Routers", lines]];
 }
@@ -32,6 +33,7 @@ export function routerJson(config: RouterConfig | undefined): Record<string, unk
       ProxyProtocol: config.proxyProtocol,
       AccessLog: config.accessLog,
       DrainDelay: config.drainDelayMs * NS_PER_MS,
+      Dashboard: config.dashboard?.hosts ?? [],
     },
   };
 }

@@ -42,7 +42,7 @@ export function sourceProblem(view: ReadTx, routed: Routed, route: RouteConfig):
   if (route.http !== RouteConfig_Http.REDIRECT) return undefined;
   const host = route.hosts.find((each) => !hasSource(view, routed, each));
   if (host === undefined) return undefined;
-  return `http=redirect needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
+  return `${routed.id === "" && route.port === 0 ? "the dashboard" : "http=redirect"} needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
 }
 
 export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {

@@ -70,7 +70,11 @@ export class NetworkFeed {
     this.#options = options;
     this.#catalog = new NetworkCatalog(() => options.store.view());
     this.#kept = new KeptEntries(this.#catalog, () => options.store.view());
-    this.#routing = new RoutingCatalog(this.#kept, () => options.store.view());
+    this.#routing = new RoutingCatalog(
+      this.#kept,
+      () => options.store.view(),
+      () => this.#invalidate(this.#routing.observe([])),
+    );
     this.routers = new RouterWatch({
       view: () => options.store.view(),
       clock: options.clock,

@@ -5,6 +5,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import { DashboardTargetSource } from "../../routing/dashboard-targets.ts";
 import {
   ROUTER_ID,
   certificateEntry,
@@ -33,14 +34,17 @@ export class RoutingCatalog implements EntrySource {
   readonly #taskIds = new Set<string>();
   /** The router entry of each router, by node id. Empty while there is nothing to route. */
   readonly #routers = new Map<string, Entry>();
+  readonly #dashboard: DashboardTargetSource;
   #config: RouterConfig;
 
-  constructor(others: EntrySource, view: () => ReadTx) {
+  /** `onChange` asks for a call of `observe` without a commit. */
+  constructor(others: EntrySource, view: () => ReadTx, onChange: () => void) {
+    this.#dashboard = new DashboardTargetSource(onChange);
     this.#others = others;
     this.#view = view;
     const { certificates, nodes, services, tasks } = view();
     this.#config = routerConfigOf(view());
-    this.#setRoutes("", dashboardEntries(this.#config));
+    this.#setDashboard();
     for (const service of services.all()) this.#setRoutes(service.id, routeEntries(service));
     for (const { id } of certificates.all()) this.#setCertificate(id);
     for (const task of tasks.all()) this.#setTask(task.id, task);
@@ -68,11 +72,10 @@ export class RoutingCatalog implements EntrySource {
       else if (kind === "service") {
         const service = services.get(object.id);
         keys.push(...this.#setRoutes(object.id, service === undefined ? [] : routeEntries(service)));
-      } else if (kind === "cluster") {
-        this.#config = routerConfigOf(this.#view());
-        keys.push(...this.#setRoutes("", dashboardEntries(this.#config)));
-      }
+      } else if (kind === "cluster") this.#config = routerConfigOf(this.#view());
     }
+    if (events.length === 0 || events.some(({ kind }) => kind === "cluster" || kind === "node"))
+      keys.push(...this.#setDashboard());
     if (wasActive !== this.#isActive() || (configBefore !== this.#config && !equalValues(configBefore, this.#config)))
       nodeIds = [...nodeIds, ...nodes.all().map(({ id }) => id)];
     // Nodes that stop being routers in this commit must lose the removed entries too.
@@ -114,7 +117,15 @@ export class RoutingCatalog implements EntrySource {
     else this.#taskIds.delete(taskId);
   }
 
-  /** Returns the keys of the entries that changed, as do the next two methods. */
+  /** Returns the keys of the entries that changed, as do the next three methods. */
+  #setDashboard(): readonly EntryKey[] {
+    const routes = dashboardEntries(this.#config);
+    return this.#setRoutes(
+      "",
+      routes.map((route) => ({ ...route, dashboard: this.#dashboard.targets(this.#view()) })),
+    );
+  }
+
   #setRoutes(serviceId: string, routes: readonly RouteEntry[]): readonly EntryKey[] {
     const entries = new Map(routes.map((value): [EntryKey, Entry] => [`route/${value.id}`, { $case: "route", value }]));
     const before = this.#routeKeys.get(serviceId) ?? [];

@@ -6,7 +6,7 @@ import { invalid, isSwarmError } from "../../base/errors.ts";
 import { parseDuration, printDuration } from "../../base/units.ts";
 import { RouteConfig, RouteConfig_Http, RouteConfig_Protocol, RouteConfig_Tls } from "../../gen/route-specs.ts";
 import { parseHost, parsePath, quoted } from "./hosts.ts";
-import { parseRange, routeProblem } from "./validate.ts";
+import { dashboardProblem, parseRange, routeProblem } from "./validate.ts";
 
 const PROTOCOLS = { http: RouteConfig_Protocol.HTTP, h2c: RouteConfig_Protocol.H2C };
 const SOURCES = {
@@ -34,6 +34,7 @@ const FIELDS: Readonly<Record<string, (value: string, route: RouteConfig) => Par
   allow: (value, { allow }) => ({ allow: [...new Set([...allow, parseRange(value)])] }),
   "drain-timeout": (value) => ({ drainTimeoutMs: parseDuration(value) }),
 };
+const DASHBOARD_KEYS: readonly string[] = ["host", "tls", "cert", "key", "allow"];
 const REPEATABLE: readonly string[] = ["host", "allow"];
 
 /** Throws InvalidArgument. */
@@ -46,21 +47,34 @@ export function parseRoute(text: string): RouteConfig {
   }
 }
 
+/** Reads "HOST[,FIELD...]". Throws InvalidArgument. */
+export function parseDashboardRoute(text: string): RouteConfig {
+  const fields = parseCsvFields(text.startsWith("host=") ? text : `host=${text}`);
+  return valid({ ...readFields(fields, DASHBOARD_KEYS), http: RouteConfig_Http.REDIRECT }, dashboardProblem);
+}
+
 /** Throws InvalidArgument. */
 export function routeFromFields(fields: readonly CsvField[]): RouteConfig {
+  return valid(readFields(fields, Object.keys(FIELDS)), routeProblem);
+}
+
+function readFields(fields: readonly CsvField[], keys: readonly string[]): RouteConfig {
   let route = RouteConfig.create();
   const seen = new Set<string>();
   for (const { key, value = key === "sticky" ? "true" : "" } of fields) {
-    const read = Object.hasOwn(FIELDS, key) ? FIELDS[key] : undefined;
-    if (read === undefined)
-      throw invalid(`unknown key ${quoted(key)}; valid keys are ${Object.keys(FIELDS).join(", ")}`);
+    const read = keys.includes(key) ? FIELDS[key] : undefined;
+    if (read === undefined) throw invalid(`unknown key ${quoted(key)}; valid keys are ${keys.join(", ")}`);
     if (value === "") throw invalid(`${key} needs a value`);
     if (seen.has(key) && !REPEATABLE.includes(key)) throw invalid(`${key} is specified twice`);
     seen.add(key);
     route = { ...route, ...read(value, route) };
   }
   if (!seen.has("tls") && (seen.has("cert") || seen.has("key"))) route = { ...route, tls: RouteConfig_Tls.SECRET };
-  const problem = routeProblem(route);
+  return route;
+}
+
+function valid(route: RouteConfig, problemOf: (route: RouteConfig) => string | undefined): RouteConfig {
+  const problem = problemOf(route);
   if (problem !== undefined) throw invalid(problem);
   return route;
 }

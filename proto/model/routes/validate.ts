@@ -39,8 +39,17 @@ export function routerProblem(config: RouterConfig): string | undefined {
   return (
     rangesProblem(trustedProxies) ??
     waitProblem("the drain delay", drainDelayMs) ??
-    (dashboard && (siteProblem(dashboard) ?? (dashboard.path === "" ? undefined : "the dashboard cannot have a path")))
+    (dashboard && dashboardProblem(dashboard))
   );
+}
+
+/** Why the dashboard's route is invalid. Undefined if it is valid. */
+export function dashboardProblem(route: RouteConfig): string | undefined {
+  if (route.path !== "") return "the dashboard cannot have a path";
+  if (route.hosts.some(isWildcard)) return "the dashboard cannot have a wildcard host";
+  if (route.tls === RouteConfig_Tls.NONE || route.http !== RouteConfig_Http.REDIRECT)
+    return "the dashboard is served only over HTTPS";
+  return siteProblem(route);
 }
 
 /** Returns the stored form of an address or subnet: "10.0.0.7/32", "10.0.0.0/8". Throws InvalidArgument. */

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
 import { UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
-import { parseRoute } from "../../../../../proto/model/routes/text.ts";
+import { parseDashboardRoute, parseRoute } from "../../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { RouteCluster } from "../../../../support/route-cluster.ts";
 
@@ -92,7 +92,7 @@ test("the dashboard's hosts are its own, and the manager validates router settin
   await cluster.accepts("service create --name a --route x.test/a:80 web:1");
   await assert.rejects(setRouter({ constraints: ["edge"] }), /router\.constraints\[0\]/);
   await assert.rejects(setRouter({ trustedProxies: ["10.0.0.1"] }), /canonical CIDR/);
-  await assert.rejects(setRouter({ dashboard: parseRoute("x.test:1,tls=internal") }), /in use by service a/);
-  await setRouter({ dashboard: parseRoute("y.test:1,tls=internal") });
+  await assert.rejects(setRouter({ dashboard: parseDashboardRoute("x.test,tls=internal") }), /in use by service a/);
+  await setRouter({ dashboard: parseDashboardRoute("y.test,tls=internal") });
   await cluster.rejects("service update --route-add y.test/a:80 a", /in use by the dashboard/);
 });
