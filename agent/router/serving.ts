@@ -70,6 +70,7 @@ export class Serving {
   async close(): Promise<void> {
     this.#abort.abort();
     await this.#running;
+    this.#options.onTraffic?.([], new Map());
     this.#drain?.resolve();
     await this.#closeWakeSocket?.();
     this.#closeWakeSocket = undefined;

@@ -19,7 +19,7 @@ export interface RoutingTable {
 
 export type SendReport = (report: RouterReport, signal: AbortSignal) => Promise<void>;
 
-/** Called after each measurement. `serviceNames` is keyed by ID, and has every routed service. */
+/** Called after each measurement, and empty when the router stops. `serviceNames` is keyed by ID, and has every routed service. */
 export type TrafficListener = (samples: readonly TrafficSample[], serviceNames: ReadonlyMap<string, string>) => void;
 
 export interface RouterOptions {

@@ -56,11 +56,15 @@ m1.sh(`ip link add public up type veth peer name eth0 netns ${outsider.pid}; ip 
 outsider.sh(`ip address add ${OUTSIDE}/24 dev eth0; ip link set eth0 up; ip route add default via 192.0.2.1`);
 
 const CLIENTS = { blog, published, plain, tool, local, outsider };
-const TARGETS = Object.entries({ shop, far }).map(([name, at]) => ({ name, at, to: addressOf(at) }));
 
-function toIngress(senders: Readonly<Record<string, DatagramPeer>>): readonly Path[] {
+function toIngress(senders: Readonly<Record<string, DatagramPeer>>, family: "v4" | "v6" = "v4"): readonly Path[] {
   return Object.entries(senders).flatMap(([from, by]) =>
-    TARGETS.map(({ at, name, to }) => ({ label: `${from} to ${name}`, by, at, to })),
+    Object.entries({ shop, far }).map(([name, at]) => ({
+      label: `${from} to ${name} ${family}`,
+      by,
+      at,
+      to: at.interfaces()[0]?.[family] ?? "",
+    })),
   );
 }
 
@@ -97,7 +101,10 @@ test("only nodes reach a routed task's addresses", async () => {
     to: addressOf(shop, 1),
   }));
   const fromBridge = toIngress({ "blog's bridge": blog }).map((path) => ({ ...path, from: addressOf(blog, 1) }));
-  assert.deepEqual(await arriving([...toIngress(CLIENTS), ...toBridge, ...fromBridge]), []);
+  assert.deepEqual(
+    await arriving([...toIngress(CLIENTS), ...toIngress({ blog, published, plain }, "v6"), ...toBridge, ...fromBridge]),
+    [],
+  );
 });
 
 test("a task cannot pass for a router by using its address", async () => {
@@ -147,7 +154,7 @@ test("an allow-list sees a container's own address on its node, and the node's a
 
 test("without isolation, tasks on ingress reach each other, and an allow-list gets a warning", async () => {
   await lab.run("swarm", "update", "--network-isolation=false");
-  const onIngress = toIngress({ blog, published });
+  const onIngress = [...toIngress({ blog, published }), ...toIngress({ blog, published }, "v6")];
   await until(async () => (await arriving(onIngress)).length === onIngress.length);
   assert.deepEqual(await arriving(toIngress({ plain, tool, local, outsider })), []);
   const { stderr } = await lab.tsswarm("m1", ["service", "update", "--detach", "--label-add", "a=b", "admin"]);
@@ -157,7 +164,7 @@ test("without isolation, tasks on ingress reach each other, and an allow-list ge
 test("without the node's forwarding rules, the other paths would be open", async () => {
   // The daemon would restore the rules.
   await lab.stop("m1");
-  m1.sh("nft flush chain inet tsm forward; nft flush chain ip filter FORWARD || true");
+  m1.sh("nft flush chain inet tsm forward");
   for (const path of toIngress({ plain, tool, outsider }).filter(({ at }) => at === shop))
     await until(async () => (await arriving([path])).length === 1, path.label);
 });
