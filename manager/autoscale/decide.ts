@@ -85,7 +85,9 @@ function stopIfIdle({ now, policy, replicas, service, traffic }: Situation, hist
   if (busiest !== undefined && tasksFor(busiest) > 1) return { replicas, reason: "its tasks are busy" };
   const sinceMs = Math.max(history.completeSinceMs, history.servingSinceMs, traffic.activeAtMs(service.id) ?? 0);
   const idle = printDuration(idleMs(policy));
-  if (now - sinceMs >= idleMs(policy)) return { replicas: 0, reason: `no requests for ${idle}` };
+  // A request that still counts as held would start the service again at once.
+  const isIdle = now - sinceMs >= idleMs(policy) && !traffic.isHeld(service.id, now);
+  if (isIdle) return { replicas: 0, reason: `no requests for ${idle}` };
   return {
     replicas,
     reason: `it stops after ${idle} without requests, at the earliest in ${left(sinceMs + idleMs(policy) - now)}`,
@@ -115,5 +117,5 @@ function changeInProgress({ service, view }: Situation): string | undefined {
 }
 
 function left(ms: number): string {
-  return printDuration(Math.ceil(ms / 1_000) * 1_000);
+  return printDuration(Math.max(1, Math.ceil(ms / 1_000)) * 1_000);
 }

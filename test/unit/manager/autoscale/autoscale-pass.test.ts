@@ -215,6 +215,15 @@ test("a request that is held while the stop is being committed starts the servic
   assert.equal(cluster.running(SERVICE_ID).length, 1);
 });
 
+test("with a short idle time, one held request starts the service only once", () => {
+  const simulation = AutoscaleSimulation.start("min=0,max=1,idle=1s", { replicas: 0 });
+  simulation.run(1);
+  simulation.hold();
+  simulation.reconcile();
+  simulation.run(20);
+  assert.deepEqual(steps(simulation), [1, 0]);
+});
+
 test("a service whose task does not start is not stopped as idle", () => {
   const simulation = AutoscaleSimulation.start(TO_ZERO, { replicas: 0 });
   simulation.cluster.fate = ({ status }) => (status.state === TaskState.PREPARING ? status.state : undefined);
