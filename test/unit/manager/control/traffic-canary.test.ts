@@ -35,7 +35,7 @@ const REJECTIONS: Readonly<Record<string, Rejection>> = {
   "a named volume": { created: [routed, mounting({ source: "data" })], message: /volume data: .*volume-shared/ },
   "a volume that only the new version shares": {
     created: [routed, mounting({ source: "data" })],
-    changes: [mounting({ source: "data", volumeShared: true })],
+    changes: [next, mounting({ source: "data", volumeShared: true })],
     message: /make that change first, without a canary$/,
   },
   "one replica with a per-slot volume": {
