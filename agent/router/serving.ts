@@ -39,7 +39,10 @@ export class Serving {
   constructor(options: RouterOptions, table: RoutingTable) {
     this.#options = options;
     this.#table = table;
-    this.#reconciler = new Reconciler(options);
+    this.#reconciler = new Reconciler({
+      ...options,
+      beforeReload: (worker) => this.#meter.measureEarly(worker, this.#applied?.plan ?? { backends: new Map() }),
+    });
     this.#reporter = new Reporter(options);
     const { signal } = this.#abort;
     // Only a bug rejects this promise, which then ends the daemon.

@@ -4,7 +4,7 @@ import { X509Certificate, createPrivateKey } from "node:crypto";
 import { errorText } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { CertificateEntry } from "../../../proto/gen/routes.ts";
-import { UnsafeEntry, checked, perEntry } from "./tokens.ts";
+import { type Converter, UnsafeEntry, checked, perEntry } from "./tokens.ts";
 
 export const CERTIFICATE_DIRECTORY = "certificates";
 export const CERTIFICATE_LIST = "certificates.list";
@@ -19,7 +19,7 @@ export interface CertificateFile {
 }
 
 /** Encodes the chain and key again, which drops comments and the blank lines that would end a command. */
-export const certificateFile = perEntry((entry: CertificateEntry): CertificateFile => {
+export const certificateFile: Converter<CertificateEntry, CertificateFile> = perEntry((entry) => {
   const host = checked("host", entry.host);
   const pem = encode(entry);
   if (pem.length > PEM_BYTES_MAX)

@@ -5,11 +5,11 @@ export const HOLD_FILE = "hold.lua";
 export const WAKE_SOCKET = "wake.sock";
 /** For each route. */
 export const HOLD_REQUESTS_MAX = 500;
-export const HOLD_MS_MAX = 60_000;
+const HOLD_MS_MAX = 60_000;
 const POLL_MS = 25;
 
 /** A reload ends the wait, and the request is then held by the new worker. */
-export const HOLD_SCRIPT = `core.register_action("hold", { "http-req" }, function(txn)
+export const HOLD_SCRIPT: string = `core.register_action("hold", { "http-req" }, function(txn)
   if txn.f:sc2_conn_cur() == 1 then
     local agent = core.tcp()
     agent:settimeout(1)

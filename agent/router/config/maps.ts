@@ -3,25 +3,35 @@
 import { type IpRange, toBytes } from "../../../proto/base/ip.ts";
 
 /** Routes refer to entries of the other maps, so they come last. */
-export const MAP_NAMES = ["allow", "servers", "challenges", "state", "routes"] as const;
+export const MAP_NAMES = ["allow", "folded", "servers", "challenges", "state", "routes"] as const;
 export type MapName = (typeof MAP_NAMES)[number];
 export type Maps = Readonly<Record<MapName, Map<string, string>>>;
 
 export function emptyMaps(): Maps {
-  return { allow: new Map(), servers: new Map(), challenges: new Map(), state: new Map(), routes: new Map() };
+  return {
+    allow: new Map(),
+    folded: new Map(),
+    servers: new Map(),
+    challenges: new Map(),
+    state: new Map(),
+    routes: new Map(),
+  };
 }
 
 export function mapFile(name: MapName): string {
   return `${name}.map`;
 }
 
+/** In place of a list's name. */
+export const NO_ALLOW_LIST = "-";
+
 /** Canary shares are multiples of 1 / SHARE_UNITS. */
 export const SHARE_UNITS = 10_000;
 
 /** The letters in the `flags` field of a route. */
-export const FLAGS = { redirect: "R", allowList: "A", sticky: "S", canary: "C", hold: "H" } as const;
+export const FLAGS = { redirect: "R", allowList: "A", folded: "F", sticky: "S", canary: "C", hold: "H" } as const;
 
-const ROUTE_FIELDS = ["backend", "identity", "flags", "allowList", "share", "canaries"] as const;
+const ROUTE_FIELDS = ["backend", "identity", "flags", "host", "allowList", "share", "canaries"] as const;
 export type RouteValue = Readonly<Record<(typeof ROUTE_FIELDS)[number], string | number>>;
 
 /** The longest key that starts "HOST:PATH/" wins, so only complete segments match. */

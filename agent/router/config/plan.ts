@@ -7,7 +7,7 @@ import type { RouteEntry } from "../../../proto/gen/routes.ts";
 import type { RoutingTable } from "../types.ts";
 import { type CertificateFile, certificateFile } from "./certificates.ts";
 import { DASHBOARD_BACKEND, dashboardBackend } from "./dashboard.ts";
-import { FLAGS, type Maps, SHARE_UNITS, allowKeys, emptyMaps, printRoute, routeKey } from "./maps.ts";
+import { FLAGS, type Maps, NO_ALLOW_LIST, SHARE_UNITS, allowKeys, emptyMaps, printRoute, routeKey } from "./maps.ts";
 import { type Server, type Target, targetsOf } from "./servers.ts";
 import { UnsafeEntry, attempt, checked, checkedRange, perEntry } from "./tokens.ts";
 
@@ -44,7 +44,7 @@ interface Route {
 
 const routeOf = perEntry(({ config, id, serviceId }: RouteEntry): Route => {
   const ranges = (config?.allow ?? []).map(checkedRange);
-  const allowList = ranges.length === 0 ? "-" : sha256Hex(ranges.map(printCidr).join()).slice(0, 24);
+  const allowList = ranges.length === 0 ? NO_ALLOW_LIST : sha256Hex(ranges.map(printCidr).join()).slice(0, 24);
   return {
     identity: sha256Hex(`${serviceId} ${id}`).slice(0, 24),
     hosts: (config?.hosts ?? []).map((host) => checked("host", host)),
@@ -60,6 +60,7 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
   const backends = new Map<string, Backend>();
   const targets = targetsByRoute(table, problems);
   const secured = new Set([...table.certificates.values()].flatMap((one) => (one.chainPem === "" ? [] : one.host)));
+  const guarded = hostsWithGuardedPaths(table);
   for (const entry of table.routes.values()) {
     const route = routeOf(entry);
     if (route instanceof UnsafeEntry) {
@@ -86,21 +87,31 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
         entry.config?.sticky === true ? FLAGS.sticky : "",
         canaries.length > 0 ? FLAGS.canary : "",
         entry.holdsRequests ? FLAGS.hold : "",
+        guarded.has(host) ? FLAGS.folded : "",
       ].join("");
       const { allowList, identity, path } = route;
       const value = {
         backend,
         identity,
         flags: flags === "" ? "-" : flags,
+        host,
         allowList,
         share,
         canaries: canaries.length,
       };
       maps.routes.set(routeKey({ host, path }), printRoute(value, path));
+      const folded = routeKey({ host, path: path.toLowerCase() });
+      if (guarded.has(host) && (allowList !== NO_ALLOW_LIST || !maps.folded.has(folded)))
+        maps.folded.set(folded, allowList);
     }
   }
   if (draining) maps.state.set("draining", "1");
   return { backends, maps, certificates: planCertificates(table, maps, problems), problems };
+}
+
+function hostsWithGuardedPaths({ routes }: RoutingTable): Set<string> {
+  const configs = [...routes.values()].flatMap(({ config }) => config ?? []);
+  return new Set(configs.flatMap(({ allow, hosts, path }) => (allow.length > 0 && path !== "" ? hosts : [])));
 }
 
 function redirects({ config }: RouteEntry, hasCertificate: boolean): boolean {
@@ -114,12 +125,12 @@ function balance(
   targets: readonly Target[],
 ): { readonly servers: readonly (Server & Target)[]; readonly canaries: readonly Target[]; readonly share: number } {
   const serving = targets.filter(({ endpoint }) => endpoint.serving);
-  const isSplit = canaryShare > 0 && serving.some(({ endpoint }) => !endpoint.canary);
-  const canaries = isSplit ? serving.filter(({ endpoint }) => endpoint.canary) : [];
+  const isSplit = canaryShare > 0 && serving.some(({ endpoint }) => endpoint.http?.canary !== true);
+  const canaries = isSplit ? serving.filter(({ endpoint }) => endpoint.http?.canary === true) : [];
   const servers = targets.map((target) => ({
     ...target,
     enabled: target.endpoint.serving,
-    weight: isSplit && target.endpoint.canary ? 0 : 1,
+    weight: isSplit && target.endpoint.http?.canary === true ? 0 : 1,
   }));
   const share = canaries.length === 0 ? 0 : Math.max(1, Math.round(Math.min(canaryShare, 1) * SHARE_UNITS));
   return { servers, canaries, share };

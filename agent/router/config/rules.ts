@@ -2,10 +2,10 @@
 
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
 import { HOLD_REQUESTS_MAX } from "./hold.ts";
-import { FLAGS, SHARE_UNITS, mapFile, routeField } from "./maps.ts";
+import { FLAGS, NO_ALLOW_LIST, SHARE_UNITS, mapFile, routeField } from "./maps.ts";
 import type { Settings } from "./settings.ts";
 
-export const HEALTH_PATH = "/.well-known/tsswarm/health";
+const HEALTH_PATH = "/.well-known/tsswarm/health";
 const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 const COOKIE = "tsswarm_task";
 /** How many trusted proxies may be in front of the one that connects. */
@@ -31,7 +31,9 @@ export function frontendRules(settings: Settings): string[] {
     ...(isProxied && settings.proxyProtocol ? ["tcp-request connection expect-proxy layer4 if proxy"] : []),
     ...PASS_ON,
     ...WELL_KNOWN,
+    ...NO_TUNNELS,
     ...FIND_ROUTE,
+    ...FOLDED,
     ...client(isProxied),
     ...admit(settings),
     ...HOLD,
@@ -87,6 +89,21 @@ const FIND_ROUTE = [
   `${respond(400, "ambiguous path")} if unusual ambiguous || unusual !same || unusual !{ var(txn.plain) -m found }`,
   `http-request set-var(txn.backend) "var(txn.route),${routeField("backend")}"`,
   `http-request set-var(txn.flags) "var(txn.route),${routeField("flags")}"`,
+];
+
+/** Some servers ignore case, so "/ADMIN" must not pass as "/" if "/admin" has an allow-list. */
+const FOLDED = [
+  "http-request set-var(txn.plain) var(txn.path) if folded !unusual",
+  `http-request set-var(txn.list) "var(txn.route),${routeField("host")},concat(:,txn.plain,/),lower,map_beg(${mapFile("folded")},${NO_ALLOW_LIST})" if folded`,
+  `acl same_list var(txn.list) -m str -- ${NO_ALLOW_LIST}`,
+  `acl same_list "var(txn.route),${routeField("allowList")},strcmp(txn.list)" eq 0`,
+  `${respond(400, "ambiguous path")} if folded !same_list`,
+];
+
+/** Requests inside a tunnel to a task would pass no rule. A WebSocket over HTTP/2 appears as a GET. */
+const NO_TUNNELS = [
+  `${respond(405, "method not allowed")} if METH_CONNECT`,
+  "http-request del-header upgrade if { req.fhdr_cnt(upgrade) gt 0 } { req.hdr(upgrade) -i -m beg h2 }",
 ];
 
 /** The client is the last address in X-Forwarded-For that is not a trusted proxy. */

@@ -5,7 +5,7 @@ import { printAddress } from "../../../proto/base/ip.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { EndpointEntry } from "../../../proto/gen/networks.ts";
 import { RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
-import { checked, checkedAddress, checkedPort, perEntry } from "./tokens.ts";
+import { type Converter, checked, checkedAddress, checkedPort, perEntry } from "./tokens.ts";
 
 export interface ServerState {
   readonly enabled: boolean;
@@ -31,7 +31,7 @@ export interface Target extends Pick<Server, "name" | "definition"> {
 const POOL = "pool-max-conn -1 pool-purge-delay 2s";
 
 /** One target for each of the endpoint's routes and addresses. */
-export const targetsOf = perEntry((endpoint: EndpointEntry): readonly Target[] => {
+export const targetsOf: Converter<EndpointEntry, readonly Target[]> = perEntry((endpoint) => {
   const task = `${checked("id", endpoint.serviceId)}.${checked("id", endpoint.taskId)}`;
   return (endpoint.http?.targets ?? []).flatMap(({ port, protocol, route }) =>
     endpoint.addresses.flatMap(({ address, networkId }) => {

@@ -3,20 +3,22 @@
 
 import { type IpRange, networkOf, parseIpRange } from "../../../proto/base/ip.ts";
 
-const PATTERNS = {
+type Kind = "id" | "host" | "path" | "token" | "challenge response";
+
+const PATTERNS: Readonly<Record<Kind, RegExp>> = {
   id: /^[A-Za-z0-9_-]{1,64}$/,
   host: /^(?=.{1,253}$)(?:\*\.)?[a-z0-9-]+(?:\.[a-z0-9-]+)*$/,
   path: /^(?=.{0,1024}$)(?:\/[A-Za-z0-9._~-]+)*$/,
   token: /^[A-Za-z0-9_-]{1,256}$/,
   "challenge response": /^[A-Za-z0-9_.-]{1,512}$/,
-} as const;
+};
 
 /** An entry that cannot be served. It affects no other entry. */
 export class UnsafeEntry extends Error {
   override readonly name = "UnsafeEntry";
 }
 
-export function checked(kind: keyof typeof PATTERNS, text: string): string {
+export function checked(kind: Kind, text: string): string {
   if (!PATTERNS[kind].test(text)) throw unsafe(kind, text);
   return text;
 }
@@ -47,8 +49,10 @@ export function attempt<T>(compute: () => T): T | UnsafeEntry {
   }
 }
 
+export type Converter<E, T> = (entry: E) => T | UnsafeEntry;
+
 /** Remembers the result for each entry, so that a new table costs little for the entries that it shares with the last. */
-export function perEntry<E extends object, T extends object>(compute: (entry: E) => T): (entry: E) => T | UnsafeEntry {
+export function perEntry<E extends object, T extends object>(compute: (entry: E) => T): Converter<E, T> {
   const results = new WeakMap<E, T | UnsafeEntry>();
   return (entry) => {
     const result = results.get(entry) ?? attempt(() => compute(entry));

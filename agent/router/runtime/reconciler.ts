@@ -1,7 +1,7 @@
 // Brings HAProxy to a table: writes the files, reloads only if it must, and sends the difference as commands.
 
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
 import { dashboardOf } from "../config/dashboard.ts";
 import { type Plan, planRouting } from "../config/plan.ts";
@@ -18,6 +18,11 @@ import { Worker } from "./worker.ts";
 
 const RELOAD_RETRY_MS = 10_000;
 const DELETIONS_MAX = 200;
+
+export interface ReconcilerOptions extends RouterOptions {
+  /** A worker forgets its stick tables when it is replaced, and may exit at once. */
+  readonly beforeReload: (worker: Worker) => Promise<void>;
+}
 
 export interface Desired {
   readonly table: RoutingTable;
@@ -36,7 +41,7 @@ export interface Applied {
 }
 
 export class Reconciler {
-  readonly #options: RouterOptions;
+  readonly #options: ReconcilerOptions;
   readonly #files: ConfigFiles;
   /** HAProxy's reasons for rejecting certificates, by path. */
   readonly #rejected = new Map<string, string>();
@@ -45,7 +50,7 @@ export class Reconciler {
   #retired: readonly RetiredServer[] = [];
   #failedReload: { readonly atMs: number; readonly digest: string; readonly reason: string } | undefined;
 
-  constructor(options: RouterOptions) {
+  constructor(options: ReconcilerOptions) {
     this.#options = options;
     this.#files = new ConfigFiles(options.process.directory);
     this.#addresses = options.listenAddresses;
@@ -93,7 +98,8 @@ export class Reconciler {
       this.#state = pid === undefined ? undefined : await readState(new Worker(process, pid, signal));
     }
     const before = this.#state;
-    let { obstacle, settings } = await this.#settings(desired.table);
+    const { portInUse, settings } = await this.#settings(desired.table);
+    let obstacle = portInUse;
     const busy = await this.#busyBackends(signal);
     const assignment = new BackendAssignment(before, busy);
     let plan = planRouting({ ...desired, backendFor: (identity) => assignment.backendFor(identity) });
@@ -103,12 +109,15 @@ export class Reconciler {
     let state = before;
     let isComplete = true;
     if (state?.layout?.digest !== layout.digest || state.layout.backendCount !== layout.backendCount) {
-      if (state !== undefined) await this.#applyCertificates(state, plan, signal);
-      else await this.#writeCertificates(plan, await this.#files.storedCertificates());
+      if (state === undefined) await this.#writeCertificates(plan, await this.#files.storedCertificates());
+      else await this.#applyCertificates(state, plan, signal);
       const loaded = await this.#load(layout.digest, signal);
       if (typeof loaded !== "string") state = loaded;
-      else if (state?.layout === undefined) throw new Error(loaded);
-      else {
+      else if (state?.layout === undefined) {
+        // Another binary may reject a certificate that the last one accepted. The next attempt adds them one by one.
+        await this.#files.writeCertificates([]);
+        throw new SwarmError("FailedPrecondition", loaded);
+      } else {
         // The worker keeps serving, so it must still follow the tasks.
         const { backendCount } = state.layout;
         const limited = new BackendAssignment(state, busy);
@@ -127,15 +136,15 @@ export class Reconciler {
   /** Keeps the current ports while the new ones are in use. */
   async #settings(
     table: RoutingTable,
-  ): Promise<{ readonly settings: Settings; readonly obstacle: string | undefined }> {
+  ): Promise<{ readonly settings: Settings; readonly portInUse: string | undefined }> {
     const addresses = (this.#addresses ??= await wildcardAddresses());
     const { confinement } = this.#options.process;
     const settings = settingsOf(table.router?.config, { addresses, confinement, dashboard: dashboardOf(table) });
     const own = this.#state?.layout;
-    const obstacle = await portProblem(settings, own);
-    if (obstacle === undefined) return { settings, obstacle };
-    if (own === undefined) throw new Error(obstacle);
-    return { settings: { ...settings, httpPort: own.httpPort, httpsPort: own.httpsPort }, obstacle };
+    const portInUse = await portProblem(settings, own);
+    if (portInUse === undefined) return { settings, portInUse };
+    if (own === undefined) throw new SwarmError("FailedPrecondition", portInUse);
+    return { settings: { ...settings, httpPort: own.httpPort, httpsPort: own.httpsPort }, portInUse };
   }
 
   /** Backends with held requests, which have no server to show that they are in use. */
@@ -150,6 +159,7 @@ export class Reconciler {
     const { clock, logger, process } = this.#options;
     const failed = this.#failedReload;
     if (failed?.digest === digest && clock.monotonicMs() - failed.atMs < RELOAD_RETRY_MS) return failed.reason;
+    if (this.#state !== undefined) await this.#options.beforeReload(new Worker(process, this.#state.pid, signal));
     try {
       await process.load(signal);
     } catch (error) {
@@ -159,7 +169,7 @@ export class Reconciler {
     }
     this.#failedReload = undefined;
     const { current } = await process.workers(signal);
-    if (current === undefined) throw new Error("HAProxy exited right after it started");
+    if (current === undefined) throw new SwarmError("Unavailable", "HAProxy exited right after it started");
     logger.debug("HAProxy has a new worker", { pid: current });
     return readState(new Worker(process, current, signal));
   }

@@ -17,11 +17,18 @@ export interface Workers {
 
 export class Meter {
   readonly #meters = new Map<number, WorkerMeter>();
+  #early: readonly TrafficSample[] = [];
 
   of({ pid }: Pick<Worker, "pid">): WorkerMeter {
     const meter = this.#meters.get(pid) ?? new WorkerMeter();
     this.#meters.set(pid, meter);
     return meter;
+  }
+
+  /** Reads a worker's counters now, and includes them in the next measurement. */
+  async measureEarly(worker: Worker, plan: Pick<Plan, "backends">): Promise<void> {
+    const samples = await this.of(worker).measure(worker, plan);
+    this.#early = merge([...this.#early, ...samples.map((sample) => ({ ...sample, open: 0 }))]);
   }
 
   /** Returns one sample for each task with traffic. `held` has the number of held requests by service ID. */
@@ -41,7 +48,9 @@ export class Meter {
         latencyCounts: [],
       })),
     );
-    return merge(parts.flat());
+    const samples = merge([...this.#early, ...parts.flat()]);
+    this.#early = [];
+    return samples;
   }
 }
 

@@ -17,10 +17,10 @@ export interface ServerCounters {
   readonly attempts: number;
   readonly responses: number;
   readonly serverErrors: number;
-  /** Attempts that failed to connect or were retried. */
-  readonly failedAttempts: number;
-  /** Resets, timeouts and invalid responses. */
-  readonly brokenResponses: number;
+  /** Refused connections, resets, timeouts and invalid responses. HAProxy counts some of them several times. */
+  readonly failures: number;
+  /** The failures in which the task closed the connection during a response. Each counts once. */
+  readonly aborts: number;
 }
 
 /** Each selection is a table's name with an optional filter. Returns the rows by key. */
@@ -57,8 +57,8 @@ export async function readServers(worker: Worker, backends: ReadonlySet<string>)
       attempts: sum("stot"),
       responses: sum("hrsp_1xx", "hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
       serverErrors: sum("hrsp_5xx"),
-      failedAttempts: sum("econ", "wretr", "wredis"),
-      brokenResponses: sum("eresp"),
+      failures: sum("econ", "eresp", "wretr", "wredis"),
+      aborts: sum("srv_abrt"),
     });
   }
   return servers;

@@ -12,7 +12,8 @@ const BUCKETS = Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, index) 
 
 export class WorkerMeter {
   #requests: ReadonlyMap<string, Row> = new Map();
-  readonly #servers = new Map<string, ServerCounters>();
+  /** `waiting` is the most attempts that can still be waiting for a response. */
+  readonly #servers = new Map<string, ServerCounters & { readonly waiting: number }>();
   readonly #latencies = new Map<string, Row>();
 
   isIdle(server: string): boolean {
@@ -58,15 +59,15 @@ export class WorkerMeter {
     const added = (counter: Exclude<keyof ServerCounters, "backend">): number =>
       increase(now[counter], before?.[counter]);
     const previous = this.#latencies.get(name);
-    this.#servers.set(name, now);
+    // No more attempts can have failed before their response than have none.
+    const unanswered = Math.max(0, (before?.waiting ?? 0) + added("attempts") - added("responses"));
+    const failed = Math.min(Math.max(0, added("failures") - added("aborts")), unanswered);
+    this.#servers.set(name, { ...now, waiting: Math.min(unanswered - failed, now.open) });
     if (latency !== undefined) this.#latencies.set(name, latency);
-    // HAProxy 3.0 counts some resets twice, but no more attempts can have failed than have ended.
-    const ended = Math.max(0, added("attempts") - now.open + (before?.open ?? 0));
-    const broken = Math.min(added("brokenResponses"), ended);
     return {
       ...taskOf(name),
       requests: added("attempts"),
-      errors: added("serverErrors") + added("failedAttempts") + broken,
+      errors: added("serverErrors") + added("aborts") + failed,
       open: now.open,
       latencyCounts:
         latency === undefined ? [] : BUCKETS.map((bucket) => increase(latency[bucket], previous?.[bucket])),

@@ -1,6 +1,8 @@
 // Which task a request reaches, and which requests reach none.
 
 import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { RouteConfig_Http } from "../../../proto/gen/route-specs.ts";
 import { certificateEntry, endpoint, route } from "../../support/routing-table.ts";
@@ -83,10 +85,19 @@ test("an allow-list holds however the host and path are written", async (t) => {
       "/admin/public/..",
       "/admin#x",
     ],
-    ...["/admin/public%2Fx", "/;x%2Fadmin", "/%zz/../admin"],
+    ...["/admin/public%2Fx", "/;x%2Fadmin", "/%zz/../admin", "/ADMIN", "/Admin/x", "/%41dmin"],
   ])
     assert.equal((await f.http("site.test", path)).status, 400, path);
-  assert.deepEqual(task.seen, []);
+  const tunnel = connect(f.ports.httpPort, "127.0.0.1");
+  tunnel.write("CONNECT site.test:80 HTTP/1.1\r\nHost: site.test:80\r\nConnection: close\r\n\r\n");
+  assert.match(await text(tunnel), /^HTTP\/1.1 405/);
+  assert.equal(task.seen.length, 0);
+  for (const path of ["/Other", "/admin/public/X"]) assert.equal((await f.http("site.test", path)).status, 200, path);
+  await f.http("site.test", "/", { headers: { connection: "upgrade", upgrade: "h2c" } });
+  assert.deepEqual(
+    task.seen.map(({ headers }) => headers.upgrade),
+    [undefined, undefined, undefined],
+  );
 
   const statuses = (): Promise<number[]> =>
     Promise.all(
