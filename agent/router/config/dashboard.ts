@@ -5,7 +5,7 @@ import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { DashboardTargets } from "../../../proto/gen/routes.ts";
 import { DASHBOARD_MANAGER_PATH, DASHBOARD_SERVER_NAME } from "../../../proto/model/routes/dashboard.ts";
 import type { RoutingTable } from "../types.ts";
-import { UnsafeEntry, checked, checkedPort, perEntry } from "./tokens.ts";
+import { type Converter, UnsafeEntry, checked, checkedPort, perEntry } from "./tokens.ts";
 
 export const DASHBOARD_BACKEND = "dashboard";
 const DASHBOARD_FILES = { client: "dashboard-client.pem", ca: "dashboard-ca.pem" } as const;
@@ -25,26 +25,28 @@ export interface DashboardBackend {
   readonly files: Readonly<Record<string, string>>;
 }
 
-export const dashboardBackend = perEntry(({ caPem, clientPem, managers }: DashboardTargets): DashboardBackend => {
-  const nodeId = `%[path,bytes(${DASHBOARD_MANAGER_PATH.length})]`;
-  const cookie = `${COOKIE}=${nodeId}; Path=/; Max-Age=${COOKIE_S}; Secure; HttpOnly; SameSite=Lax`;
-  return {
-    files: { [DASHBOARD_FILES.client]: clientPem, [DASHBOARD_FILES.ca]: caPem },
-    lines: [
-      // New keys must change the configuration, so that HAProxy reloads.
-      `# keys ${sha256Hex(caPem + clientPem).slice(0, 16)}`,
-      `acl sign_in path_reg '^${DASHBOARD_MANAGER_PATH}[a-z0-9]{1,64}$'`,
-      `http-request return status 302 hdr location / hdr cache-control no-store hdr set-cookie "${cookie}" if sign_in`,
-      `cookie ${COOKIE}`,
-      // Without the cookie, a page and its scripts must still come from one manager, because versions can differ.
-      "balance source",
-      ...managers.map((manager) => {
-        const id = checked("id", manager.nodeId);
-        return `server ${id} ${addressOf(manager)} init-addr libc,none cookie ${id} ${TLS}`;
-      }),
-    ],
-  };
-});
+export const dashboardBackend: Converter<DashboardTargets, DashboardBackend> = perEntry(
+  ({ caPem, clientPem, managers }) => {
+    const nodeId = `%[path,bytes(${DASHBOARD_MANAGER_PATH.length})]`;
+    const cookie = `${COOKIE}=${nodeId}; Path=/; Max-Age=${COOKIE_S}; Secure; HttpOnly; SameSite=Lax`;
+    return {
+      files: { [DASHBOARD_FILES.client]: clientPem, [DASHBOARD_FILES.ca]: caPem },
+      lines: [
+        // New keys must change the configuration, so that HAProxy reloads.
+        `# keys ${sha256Hex(caPem + clientPem).slice(0, 16)}`,
+        `acl sign_in path_reg '^${DASHBOARD_MANAGER_PATH}[a-z0-9]{1,64}$'`,
+        `http-request return status 302 hdr location / hdr cache-control no-store hdr set-cookie "${cookie}" if sign_in`,
+        `cookie ${COOKIE}`,
+        // Without the cookie, a page and its scripts must still come from one manager, because versions can differ.
+        "balance source",
+        ...managers.map((manager) => {
+          const id = checked("id", manager.nodeId);
+          return `server ${id} ${addressOf(manager)} init-addr libc,none cookie ${id} ${TLS}`;
+        }),
+      ],
+    };
+  },
+);
 
 /** Undefined if the dashboard has no route, or one that cannot be served. */
 export function dashboardOf(table: Pick<RoutingTable, "routes">): DashboardBackend | undefined {

@@ -1,0 +1,5 @@
+// Runs the router's quickest and most important tests with every full suite. `npm run test:http` has the rest.
+
+await import("../http/haproxy/routing.test.ts");
+await import("../http/haproxy/clients.test.ts");
+await import("../http/haproxy/changes.test.ts");
