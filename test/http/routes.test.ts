@@ -46,21 +46,28 @@ function untilStatuses(url: string, expected: string): Promise<boolean> {
   );
 }
 
-test("a port that is in use fails the command, and the route is served once it is free", async () => {
-  const listen = 'require("node:net").createServer().listen(80, () => console.log("listening"))';
+/** Runs the action while another process listens on this port of w1. */
+async function withPortInUse(port: number, action: () => Promise<void>): Promise<void> {
+  const listen = `require("node:net").createServer().listen(${port}, () => console.log("listening"))`;
   const netns = `--net=/run/netns/${labNodePaths(lab.lab.name, "w1").netns}`;
   const holder = spawn("nsenter", [netns, process.execPath, "-e", listen], { stdio: ["ignore", "pipe", "inherit"] });
   try {
     await once(holder.stdout, "data");
+    await action();
+  } finally {
+    holder.kill();
+  }
+}
+
+test("a port that is in use fails the command, and the route is served once it is free", async () => {
+  await withPortInUse(80, async () => {
     const created = await lab.tsswarm(
       "m1",
       `service create --name web --route web.test:80 ${QUICK} ${DEMO}`.split(" "),
     );
     assertFails(created, /only plain HTTP is served for web\.test[^]*router \S*w1: port 80 is in use/);
     assert.match(await run("route ls"), /web\.test +web +80 +1 +none +1\/2/);
-  } finally {
-    holder.kill();
-  }
+  });
   await untilStatuses("http://web.test/", "200 200");
 });
 
@@ -111,8 +118,12 @@ test("a deployer's stack is served with its own certificate once its hosts are g
 });
 
 test("routers follow their ports and constraints", async () => {
+  await withPortInUse(8081, async () => {
+    assertFails(await lab.tsswarm("m1", ["swarm", "update", "--router-http-port", "8081"]), /port 8081 is in use/);
+  });
   await run("swarm update --router-http-port 8080 --router-constraint-add node.role==worker");
   assert.match(await run("info"), /Routers:\n +Constraints:\n +- node\.role==worker\n +HTTP Port: +8080/);
+  assert.match(await statuses("http://web.test:8080/"), / 200$/);
   await untilStatuses("http://web.test:8080/", "000 200");
   assert.equal(await run("route ls --format {{.URL}},{{.Service}}"), "http://web.test:8080,web\n");
 });

@@ -5,7 +5,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Service } from "../../../proto/gen/objects.ts";
-import { CertificateStatus_State as State } from "../../../proto/gen/routes.ts";
+import { CertificateStatus, CertificateStatus_State as State } from "../../../proto/gen/routes.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Routing, type Site, fetchRouting, isReady } from "./status.ts";
@@ -37,7 +37,7 @@ export async function untilServed(
 ): Promise<void> {
   if (serviceIds.length === 0 || context.signal.aborted) return;
   try {
-    const { routers, sites } = await poll(context, serviceIds, quiet);
+    const { routers, sites } = await poll(context, () => fetchRouting(context, serviceIds), quiet);
     const down = routers.filter((router) => router.down).map(({ hostname }) => hostname);
     if (down.length > 0) warn(context, `WARNING: these routers are down: ${shortList(down, SHOWN_MAX)}`);
     if (quiet) return;
@@ -54,12 +54,22 @@ export async function untilServed(
   }
 }
 
-async function poll(context: Context, serviceIds: readonly string[], quiet: boolean): Promise<Routing> {
+/** Waits until the routers use the cluster's router settings. Throws FailedPrecondition with the reason if one cannot. */
+export async function untilSettingsApplied(context: Context, { route }: Site): Promise<void> {
+  // A router serves a route only with the current settings. Certificates do not depend on them.
+  const fetch = async (): Promise<Routing> => {
+    const { routers, sites } = await fetchRouting(context, [route.serviceId]);
+    return { routers, sites: sites.map((site) => ({ ...site, certificate: CertificateStatus.create() })) };
+  };
+  await poll(context, fetch, true);
+}
+
+async function poll(context: Context, fetch: () => Promise<Routing>, quiet: boolean): Promise<Routing> {
   const startedMs = context.now();
   let isAnnounced = quiet;
   let failedMs: number | undefined;
   for (;;) {
-    const routing = await fetchRouting(context, serviceIds).catch((error: unknown) => {
+    const routing = await fetch().catch((error: unknown) => {
       if (isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded")) return error;
       throw error;
     });

@@ -14,6 +14,7 @@ import { type Context, warn } from "../context.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
 import { fetchRouting } from "../route/status.ts";
+import { untilSettingsApplied } from "../route/wait.ts";
 
 export interface RouterOptions {
   readonly routerConstraintAdd?: readonly string[];
@@ -104,9 +105,12 @@ export async function checkRouterFlags(context: Context, options: RouterOptions)
   if (routerFlagsOf(options) !== undefined) await checkDaemonSupports(context, ROUTER_SETTINGS);
 }
 
-export async function warnWithoutRouters(context: Context, { routerConstraintAdd }: RouterOptions): Promise<void> {
-  if (routerConstraintAdd === undefined || (await fetchRouting(context, [])).routers.length > 0) return;
-  warn(context, "WARNING: no node matches the router constraints, so no route is served");
+/** Waits for the routers, if the cluster has routes. Throws FailedPrecondition if one cannot use the new settings. */
+export async function untilRouterFlagsApplied(context: Context, options: RouterOptions): Promise<void> {
+  if (routerFlagsOf(options) === undefined) return;
+  const { routers, sites } = await fetchRouting(context, []);
+  if (routers.length === 0) warn(context, "WARNING: no node matches the router constraints, so no route is served");
+  else if (sites[0] !== undefined) await untilSettingsApplied(context, sites[0]);
 }
 
 interface ListChange {

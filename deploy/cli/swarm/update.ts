@@ -18,7 +18,13 @@ import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from ".
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
-import { type RouterOptions, addRouterFlags, changedRouter, checkRouterFlags, warnWithoutRouters } from "./router.ts";
+import {
+  type RouterOptions,
+  addRouterFlags,
+  changedRouter,
+  checkRouterFlags,
+  untilRouterFlagsApplied,
+} from "./router.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
@@ -122,7 +128,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     throw error;
   }
   print(context, "Swarm updated.");
-  await warnWithoutRouters(context, options);
+  await untilRouterFlagsApplied(context, options);
   if (dashboardRoute !== undefined && dashboardRoute !== "none")
     await untilServed(context, { serviceIds: [""], quiet: false });
   if (options.networkIsolation !== undefined) await reportIsolation(context, options.networkIsolation);

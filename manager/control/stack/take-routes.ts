@@ -1,29 +1,35 @@
 // Decides what another service of a stack must give up so that a service's routes and ports can be written. Its own
 // step follows later, and writes what the file says.
 
-import { RouteConfig_Tls, type RouteConfig, type RouterConfig } from "../../../proto/gen/route-specs.ts";
+import { RouteConfig_Tls, type RouteConfig } from "../../../proto/gen/route-specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import { differInSource } from "../routes/claims.ts";
 import { takenRouterPort } from "../routes/ports.ts";
 
-export interface Taker {
-  readonly spec: NormalizedServiceSpec;
-  readonly router: RouterConfig | undefined;
-}
+/** Returns the other service's spec without what conflicts. */
+export type Yield = (otherId: string, spec: NormalizedServiceSpec) => NormalizedServiceSpec;
 
-export function takesRoutes({ router, spec }: Taker): boolean {
-  return routesOf(spec).length > 0 || takenRouterPort(spec.endpoint.ports, router) !== undefined;
-}
-
-/** Returns the other service's spec without what conflicts with the taker's. */
-export function withoutTakenRoutes(other: NormalizedServiceSpec, { router, spec }: Taker): NormalizedServiceSpec {
-  if (takenRouterPort(spec.endpoint.ports, router) !== undefined) return { ...other, routes: undefined };
-  const wanted = routesOf(spec);
-  if (wanted.length === 0) return other;
-  const routes = routesOf(other).flatMap((route) => remainder(route, wanted));
-  const ports = other.endpoint.ports.filter((port) => takenRouterPort([port], router) === undefined);
-  return { ...other, endpoint: { ...other.endpoint, ports }, routes: routes.length === 0 ? undefined : { routes } };
+/**
+ * Returns undefined if `taker` has neither routes nor a port of the routers. The function returns its spec itself for an
+ * unaffected service, and is cheap then, because it is called for every pair of services.
+ */
+export function yieldTo(view: ReadTx, taker: NormalizedServiceSpec): Yield | undefined {
+  const router = view.clusters.all()[0]?.spec.router;
+  if (takenRouterPort(taker.endpoint.ports, router) !== undefined)
+    return (_, spec) => (spec.routes === undefined ? spec : { ...spec, routes: undefined });
+  const wanted = routesOf(taker);
+  if (wanted.length === 0) return undefined;
+  const rivals = new Set(
+    wanted.flatMap(({ hosts }) => hosts.flatMap((host) => view.services.byRouteHost(host))).map(({ id }) => id),
+  );
+  return (otherId, spec) => {
+    const ports = spec.endpoint.ports.filter((port) => takenRouterPort([port], router) === undefined);
+    if (!rivals.has(otherId) && ports.length === spec.endpoint.ports.length) return spec;
+    const routes = routesOf(spec).flatMap((route) => remainder(route, wanted));
+    return { ...spec, endpoint: { ...spec.endpoint, ports }, routes: routes.length === 0 ? undefined : { routes } };
+  };
 }
 
 function remainder(route: RouteConfig, wanted: readonly RouteConfig[]): readonly RouteConfig[] {

@@ -31,7 +31,7 @@ import { promoted } from "../services/steer-update.ts";
 import { lastWorkingSpec } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
-import { takesRoutes, withoutTakenRoutes } from "./take-routes.ts";
+import { yieldTo } from "./take-routes.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -122,8 +122,8 @@ function takeClaims(
   const wanted = new Map(
     spec.endpoint.ports.filter((port) => port.publishedPort !== 0).map((port) => [printPort(port), port]),
   );
-  const taker = { spec, router: tx.clusters.all()[0]?.spec.router };
-  if (wanted.size === 0 && !takesRoutes(taker)) return;
+  const withoutRoutes = yieldTo(tx, spec);
+  if (wanted.size === 0 && withoutRoutes === undefined) return;
   const stays = (port: PortConfig): boolean => {
     const same = wanted.get(printPort(port));
     return same === undefined || !(isIngressPort(same) || isIngressPort(port));
@@ -131,8 +131,11 @@ function takeClaims(
   for (const step of tx.deploymentSteps.byDeployment(deployment.id)) {
     const other = step.action !== Action.KEEP && isToCome(step) ? liveService(tx, step.objectId) : undefined;
     if (other === undefined || other.id === id) continue;
-    const endpoint = { ...other.spec.endpoint, ports: other.spec.endpoint.ports.filter(stays) };
-    const rest = withoutTakenRoutes({ ...other.spec, endpoint }, taker);
+    const { endpoint } = other.spec;
+    const left = endpoint.ports.every(stays)
+      ? other.spec
+      : { ...other.spec, endpoint: { ...endpoint, ports: endpoint.ports.filter(stays) } };
+    const rest = withoutRoutes?.(other.id, left) ?? left;
     if (equalValues(rest, other.spec)) continue;
     tx.deploymentSteps.update(withRollbackSpec(tx, step));
     const moved = equalValues(rest.routes, other.spec.routes) ? "port" : "route";

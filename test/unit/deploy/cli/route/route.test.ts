@@ -6,6 +6,7 @@ import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { untilServed } from "../../../../../deploy/cli/route/wait.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { RouteConfig_Tls, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import {
   type CertificateStatus,
@@ -80,6 +81,13 @@ test("route ls has a row for each host, and warns about what is wrong", async ()
     err: "Error: no such route: b.test\n",
     code: 1,
   });
+});
+
+test("an older daemon is named as the reason", async () => {
+  const control = scripted(new SwarmError("FailedPrecondition", "the daemon does not know this call"));
+  const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
+  const { err } = await runCommand(["route", "ls"], { control, local });
+  assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/);
 });
 
 test("the wait outlasts an election and a pending certificate, and skips routers that are down", async () => {

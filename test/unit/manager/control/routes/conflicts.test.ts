@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
 import { UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
-import { parseDashboardRoute, parseRoute } from "../../../../../proto/model/routes/text.ts";
+import { parseDashboardRoute } from "../../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { RouteCluster } from "../../../../support/route-cluster.ts";
 

@@ -40,7 +40,10 @@ test("a grant covers its host, one label of its wildcard, and the paths below it
     ["c.test/shopping:80", "c.test/shopping"],
     ["c.test/shop:80,tls=internal", "c.test"],
   ] as const)
-    await assertDenied(bench.update(routed(text)), new RegExp(`the grant host=${RegExp.escape(needed)}\n`));
+    await assertDenied(
+      bench.update(routed(text)),
+      new RegExp(`the grant host=${needed.replaceAll(/[*.]/g, "\\$&")}\n`),
+    );
   await assertDenied(bench.submit(shop(web("x-tsswarm: {routes: 'd.test:80'}")).spec), /grant host=d\.test/);
 });
 
