@@ -103,15 +103,7 @@ class SupervisedHaproxy implements HaproxyProcess {
     const { directory } = this;
     const program = await findHaproxy(this.#options.haproxyPath, signal);
     await prepareDirectory({ directory, program: program.path });
-    if (await this.isRunning()) {
-      // A restart that is under way may have read the previous configuration, whether it fails or succeeds.
-      const running = await this.#untilRestarted(signal).catch((error: unknown) => {
-        if (isSwarmError(error, "FailedPrecondition")) return this.#untilRestarted(signal);
-        throw error;
-      });
-      await this.#reload(running, signal);
-      return;
-    }
+    if ((await this.isRunning()) && (await this.#tryReload(signal))) return;
     const messages = await followMessages(directory);
     await startSupervisor(directory, COMMAND);
     try {
@@ -121,6 +113,22 @@ class SupervisedHaproxy implements HaproxyProcess {
       throw error;
     }
     this.#options.logger.info(`started HAProxy ${program.version} from ${program.path}`);
+  }
+
+  /** Returns false if the supervisor exits meanwhile. */
+  async #tryReload(signal: AbortSignal): Promise<boolean> {
+    try {
+      // A restart that is under way may have read the previous configuration, whether it fails or succeeds.
+      const running = await this.#untilRestarted(signal).catch((error: unknown) => {
+        if (isSwarmError(error, "FailedPrecondition")) return this.#untilRestarted(signal);
+        throw error;
+      });
+      await this.#reload(running, signal);
+      return true;
+    } catch (error) {
+      if (!isSwarmError(error, "FailedPrecondition") || (await this.isRunning())) throw error;
+      return false;
+    }
   }
 
   /** Returns at once if a worker is serving. */
