@@ -67,8 +67,12 @@ process.stdin.resume().on("end", () => pebble.kill());
 `;
 
 /** Every name resolves to the `router` node. The lab's daemons reach pebble without a proxy. */
-export function startLabPebble(lab: Lab, options: PebbleOptions & { readonly router?: string } = {}): Promise<Pebble> {
+export async function startLabPebble(
+  lab: Lab,
+  options: PebbleOptions & { readonly router?: string } = {},
+): Promise<Pebble> {
   const enter = ["nsenter", `--net=/run/netns/${switchNamespace(lab.name)}`];
+  await runProgram([...enter, "ip", "link", "set", "lo", "up"]);
   const target = nodeOf(lab, options.router ?? "m1").address;
   return start({ enter, address: SWITCH_ADDRESS, target, ports: [14_000, 15_000, 8_053] }, options);
 }
@@ -114,7 +118,7 @@ async function start(
   const stop = (): Promise<void> => end(child).then(() => rm(dir, { recursive: true, force: true }));
   const directoryUrl = `https://${address}:${port}/dir`;
   const get = async (url: string): Promise<string | undefined> => {
-    const ran = await runProgram([...enter, "curl", "-sf", "--noproxy", "*", "--cacert", caFile, url]);
+    const ran = await runProgram([...enter, "curl", "-sfm5", "--noproxy", "*", "--cacert", caFile, url]);
     return ran.code === 0 ? ran.stdout : undefined;
   };
   try {
