@@ -51,15 +51,16 @@ test("the dashboard shows routes, their problems, traffic and scaling, to viewer
   await page.goto("/");
   await page.getByRole("link", { name: /Router failing\s*w1/ }).waitFor();
 
-  await page.goto("/services/shop/charts");
-  const latency = page.getByRole("img", { name: /^Latency chart. Median: latest/ });
+  const viewer = await openViewer(browser, lab);
+  await viewer.goto("/services/shop/charts");
+  const latency = viewer.getByRole("img", { name: /^Latency chart. Median: latest/ });
   await until(async () => {
     await lab.on("m1", ["curl", "-s", "-m", "20", "-H", "Host: shop.test", `http://${lab.address("m1")}/?[1-20]`]);
     return (await latency.count()) === 1 && (await lab.run("service", "ls")).includes("/2");
   });
-  await checkPage(page);
+  await checkPage(viewer);
 
-  for (const each of [page, await openViewer(browser, lab)]) {
+  for (const each of [page, viewer]) {
     await each.goto("/services/shop");
     const tabs = each.getByRole("navigation", { name: "Sections" });
     await tabs.getByRole("link", { name: "Routes" }).click();

@@ -1,7 +1,10 @@
 // Tests how a router's measurements become metrics, rates and Redis records.
 
 import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
+import { MinuteFile } from "../../../../agent/stats/history/minute-file.ts";
 import { statsBetween } from "../../../../agent/stats/history/rates.ts";
 import { TrafficMeter } from "../../../../agent/stats/traffic-meter.ts";
 import type { NodeSample, Span } from "../../../../agent/stats/types.ts";
@@ -10,7 +13,13 @@ import { metricsText } from "../../../../deploy/daemon/metrics/text.ts";
 import { Figures, Usage } from "../../../../proto/gen/figures.ts";
 import { TrafficSample } from "../../../../proto/gen/routes.ts";
 import { statsFromRecord, statsRecord } from "../../../../proto/model/monitoring/redis-stats.ts";
-import { OTHER_SERVICES, busiestServices } from "../../../../proto/model/monitoring/stats.ts";
+import {
+  MINUTE_MS,
+  OTHER_SERVICES,
+  averageBySteps,
+  busiestServices,
+} from "../../../../proto/model/monitoring/stats.ts";
+import { trafficSummary } from "../../../../proto/model/monitoring/traffic.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { START_MS, nodeSample } from "../../../support/measured-node.ts";
 import { valuesOf } from "../../../support/metrics.ts";
@@ -84,6 +93,27 @@ test("a router that ran for part of a minute counts for that part", async () => 
   assert.deepEqual(ratesOf({ before: first, after: second }), ["web 50 2"]);
   assert.deepEqual(ratesOf({ before: second, after: third }), ["web 25 1"]);
   assert.deepEqual(ratesOf({ before: third, after: router.sample() }), []);
+});
+
+test("a step of stored minutes weighs each by its requests, including minutes without traffic", async (t) => {
+  const dir = await mkdtemp(`${tmpdir()}/tsswarm-traffic-`);
+  t.after(() => rm(dir, { recursive: true }));
+  const file = new MinuteFile(dir);
+  const minutes: readonly Usage["traffic"][] = [
+    { requests: 90, errors: 0, latencies: [90] },
+    { requests: 10, errors: 4, latencies: [0, 0, 0, 0, 10] },
+    undefined,
+    undefined,
+  ];
+  for (const [at, traffic] of minutes.entries())
+    await file.write(
+      Figures.create({ atMs: START_MS + at * MINUTE_MS, count: 1, services: [{ name: "web", traffic }] }),
+    );
+  const range = { sinceMs: START_MS, untilMs: START_MS + 4 * MINUTE_MS, stepMs: 4 * MINUTE_MS };
+  const stored = file.read(range, t.signal);
+  const [step] = await Array.fromAsync(averageBySteps(stored, { range, withServices: true, services: [] }));
+  const { errorShare, p95Ms, requests } = trafficSummary(step?.services[0]?.traffic ?? assert.fail("no traffic"));
+  assert.deepEqual([requests, errorShare, p95Ms], [25, 0.04, 75]);
 });
 
 test("Redis records keep their first twelve numbers, and have traffic only if there was some", () => {

@@ -31,7 +31,7 @@ const SERVICE: Column<RouteRow> = {
   cell: ({ service }) =>
     service === "" ? "The dashboard" : <Link to={pathOf("services", service, "routes")}>{service}</Link>,
 };
-const PORT: Column<RouteRow> = { title: "Port", class: "number", cell: ({ port }) => port > 0 && port };
+const PORT: Column<RouteRow> = { title: "Port", class: "nowrap", cell: ({ port }) => port > 0 && port };
 const STATE: readonly Column<RouteRow>[] = [
   { title: "Status", cell: ({ status }) => status && <Badge {...status} /> },
   { title: "Certificate", class: "wide", cell: ({ certificate }) => certificate && <Certificate {...certificate} /> },
