@@ -11,7 +11,15 @@ import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { bound } from "../cluster/support/timeouts.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "../cluster/support/traffic.ts";
-import { BACK_SUBNET, FIRST_VERSION, NAME_PORT, PUBLISHED_PORT, specChanges } from "./support/spec-changes.ts";
+import { certificateFor } from "../support/route-cluster.ts";
+import {
+  BACK_SUBNET,
+  FIRST_VERSION,
+  NAME_PORT,
+  PUBLISHED_PORT,
+  ROUTE_HOST,
+  specChanges,
+} from "./support/spec-changes.ts";
 import { specWith, stepsOf } from "./support/spec-steps.ts";
 
 /** The leader writes the service too, so an update may have read an old version of it. */
@@ -21,6 +29,8 @@ const lab = await openTestLab({ name: "fields", workers: 1, genericResources: ["
 await lab.run("network", "create", "front");
 await lab.run("network", "create", "--subnet", BACK_SUBNET, "back");
 await mkdir(`${lab.scratch}/files/sub`, { recursive: true });
+const site = await lab.tsswarm("m1", ["secret", "create", "site", "-"], { input: await certificateFor(ROUTE_HOST) });
+assert.equal(site.code, 0, site.stderr);
 const [one, two] = [await pinned(1), await pinned(2)];
 const steps = stepsOf(
   specWith(FIRST_VERSION),

@@ -1,6 +1,7 @@
 // A change of every field of a service's specification, in the order in which one service gets them. Each builds on those before it.
 // test/unit/manager/control/spec-changes.test.ts compares this list with proto/specs.proto.
 
+import { RouteConfig_Http, RouteConfig_Protocol, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import {
   DisconnectPolicy_Action,
   EndpointSpec_Mode,
@@ -34,6 +35,9 @@ export const NAME_PORT = 8_000;
 /** The subnet of the network "back". There is also one named "front". */
 export const BACK_SUBNET = "10.31.0.0/24";
 
+/** The secret "site" has a certificate for this host, and its key. */
+export const ROUTE_HOST = "web.test";
+
 const SERVE = `/httpd ${NAME_PORT} & exec /httpd`;
 const CHECK = `wget -qO- http://127.0.0.1:${NAME_PORT}/health && wget -qO- http://127.0.0.1:$PORT/health`;
 const MIB = 1_048_576;
@@ -54,6 +58,7 @@ export function specChanges(facts: LabFacts): readonly Change[] {
   return [
     ...each("", { labels: { tier: "web" }, "mode.value.replicas": 3, minAvailable: 1, dockerForm: "{}" }),
     ...each("", { "mode.value.replicas": 2, onVolumeUnavailable: VolumePolicy.EMPTY, "task.forceUpdate": 1 }),
+    ...routeChanges(),
     ...containerChanges(facts),
     ...fileChanges(facts),
     ...mountChanges(facts),
@@ -69,6 +74,19 @@ export function specChanges(facts: LabFacts): readonly Change[] {
 /** One change for each value, of the field of that name after the prefix. */
 function each(prefix: string, values: Values): readonly Change[] {
   return Object.entries(values).map(([name, value]) => ({ path: `${prefix}${name}`, value }));
+}
+
+/** The first and last route, the port and the protocol replace the tasks. */
+function routeChanges(): readonly Change[] {
+  const at = "routes.routes.0.";
+  return [
+    { path: `${at}hosts`, value: [ROUTE_HOST], with: { [`${at}port`]: 80 } },
+    ...each(at, { path: "/shop", port: NAME_PORT, protocol: RouteConfig_Protocol.H2C, tls: RouteConfig_Tls.INTERNAL }),
+    { path: `${at}certSecret`, value: "site", with: { [`${at}tls`]: RouteConfig_Tls.SECRET } },
+    ...each(at, { keySecret: "site", http: RouteConfig_Http.ALLOW, sticky: true }),
+    ...each(at, { allow: ["192.0.2.0/24"], drainTimeoutMs: 1_000 }),
+    { path: "routes.routes", value: [] },
+  ];
 }
 
 /** The range ends at two replicas, so later changes find the usual number. */

@@ -121,7 +121,7 @@ test("rejects invalid users and stores nothing", async () => {
     ...each("create ci --role admin --", "stack=a allow=port=80 limit-cpu=1 exclude-managers", /only to deployers/),
     ...each(
       `${deployer} --allow `,
-      "port host=x port=0 port=9-8 port=8* volume= volume=a,b volume=a*b",
+      "port node=x host=x* port=0 port=9-8 port=8* volume= volume=a,b volume=a*b",
       /invalid grant/,
     ),
     ...each(`${deployer} --allow `, "bind=srv capability=FLY image=app:1 image=docker.io/* login=a/b", /invalid grant/),
