@@ -21,7 +21,7 @@ export class Serving {
   readonly #options: RouterOptions;
   readonly #reconciler: Reconciler;
   readonly #reporter: Reporter;
-  readonly #meter = new Meter();
+  readonly #meter: Meter;
   readonly #wake = new Notifier();
   readonly #abort = new AbortController();
   readonly #running: Promise<unknown>;
@@ -39,6 +39,7 @@ export class Serving {
   constructor(options: RouterOptions, table: RoutingTable) {
     this.#options = options;
     this.#table = table;
+    this.#meter = new Meter(options.clock);
     this.#reconciler = new Reconciler({
       ...options,
       beforeReload: (worker) => this.#meter.measureEarly(worker, this.#applied?.plan ?? { backends: new Map() }),

@@ -12,6 +12,9 @@ import type { Ports, Settings } from "./settings.ts";
 
 export const CONFIG_FILE = "haproxy.cfg";
 export const JAIL = "jail";
+/** For at least this long after a request, its backend's request rate is above zero. */
+export const RECENT_MS = 3_000;
+/** HAProxy gets a thread for every other CPU, because the node also runs tasks and each thread adds overhead. */
 const THREADS_MAX = 8;
 const SCHEMES = ["http", "https"];
 
@@ -41,7 +44,7 @@ export function parseLayout(info: string): Layout | undefined {
 export function renderConfig(settings: Settings, layout: Layout, plan: Pick<Plan, "backends">): string {
   const lines = [
     ...globals(settings),
-    `  nbthread ${Math.min(availableParallelism(), THREADS_MAX)}`,
+    `  nbthread ${Math.min(Math.ceil(availableParallelism() / 2), THREADS_MAX)}`,
     `  description ${layout.digest} ${layout.backendCount} ${layout.httpPort} ${layout.httpsPort}`,
     ...proxies(settings),
   ];
@@ -85,7 +88,9 @@ function proxies(settings: Settings): string[] {
     ]),
     ...section("backend next", NEXT),
     ...(settings.dashboard === undefined ? [] : section(`backend ${DASHBOARD_BACKEND}`, settings.dashboard.lines)),
-    ...section("backend requests", ["stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0"]),
+    ...section("backend requests", [
+      `stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0,http_req_rate(${RECENT_MS})`,
+    ]),
     ...section("backend held", ["stick-table type string len 15 size 100k expire 10s store conn_cur"]),
     ...section("backend latency", [
       `stick-table type string len 150 size 100k store gpc(${LATENCY_BOUNDS_MS.length + 1})`,

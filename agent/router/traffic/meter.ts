@@ -1,5 +1,6 @@
 // Measures traffic and finds open and held requests, across the current worker and the old ones.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import type { TrafficSample } from "../../../proto/gen/routes.ts";
 import { addLatencies } from "../../../proto/model/routes/latency.ts";
 import type { Plan } from "../config/plan.ts";
@@ -16,11 +17,16 @@ export interface Workers {
 }
 
 export class Meter {
+  readonly #clock: Clock;
   readonly #meters = new Map<number, WorkerMeter>();
   #early: readonly TrafficSample[] = [];
 
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
   of({ pid }: Pick<Worker, "pid">): WorkerMeter {
-    const meter = this.#meters.get(pid) ?? new WorkerMeter();
+    const meter = this.#meters.get(pid) ?? new WorkerMeter(this.#clock);
     this.#meters.set(pid, meter);
     return meter;
   }

@@ -1,7 +1,9 @@
 // Turns one worker's counters into traffic samples. It reads servers only in backends that had requests.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import type { TrafficSample } from "../../../proto/gen/routes.ts";
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
+import { RECENT_MS } from "../config/config-file.ts";
 import { DASHBOARD_BACKEND } from "../config/dashboard.ts";
 import type { Plan } from "../config/plan.ts";
 import { taskOf } from "../config/servers.ts";
@@ -11,10 +13,16 @@ import { type Row, SINGLE_QUERIES_MAX, type ServerCounters, readServers, readTab
 const BUCKETS = Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, index) => `gpc${index}`);
 
 export class WorkerMeter {
-  #requests: ReadonlyMap<string, Row> = new Map();
+  readonly #clock: Clock;
+  readonly #requests = new Map<string, Row>();
+  #readAtMs = -Infinity;
   /** `waiting` is the most attempts that can still be waiting for a response. */
   readonly #servers = new Map<string, ServerCounters & { readonly waiting: number }>();
   readonly #latencies = new Map<string, Row>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   isIdle(server: string): boolean {
     return (this.#servers.get(server)?.open ?? 0) === 0;
@@ -28,13 +36,16 @@ export class WorkerMeter {
 
   /** Returns the traffic since the last call, or since the worker started. A task can have several samples. */
   async measure(worker: Worker, plan: Pick<Plan, "backends">): Promise<TrafficSample[]> {
-    const requests = await readTable(worker, ["requests"]);
-    const active = new Set<string>();
+    const atMs = this.#clock.monotonicMs();
+    const wereOpen = [...this.#requests].flatMap(([backend, row]) => (row["conn_cur"] === 0 ? [] : backend));
+    const recent = ["data.http_req_rate gt 0", "data.conn_cur gt 0", ...wereOpen.map((backend) => `key ${backend}`)];
+    const isRecent = atMs - this.#readAtMs < RECENT_MS && wereOpen.length <= SINGLE_QUERIES_MAX;
+    const requests = await readTable(worker, isRecent ? recent.map((filter) => `requests ${filter}`) : ["requests"]);
+    const active = new Set(wereOpen);
     for (const [backend, row] of requests) {
       const before = this.#requests.get(backend);
       if (row["http_req_cnt"] !== before?.["http_req_cnt"] || row["conn_cur"] !== 0) active.add(backend);
     }
-    for (const [backend, row] of this.#requests) if (row["conn_cur"] !== 0) active.add(backend);
     for (const { backend, open } of this.#servers.values()) if (open > 0) active.add(backend);
     active.delete(DASHBOARD_BACKEND);
     const servers = await readServers(worker, active);
@@ -50,7 +61,10 @@ export class WorkerMeter {
       if (serviceId !== "")
         samples.push({ serviceId, taskId: "", requests: unserved, errors: unserved, open: 0, latencyCounts: [] });
     }
-    this.#requests = requests;
+    // An old worker drops the rows without open requests.
+    for (const backend of wereOpen) this.#requests.delete(backend);
+    for (const [backend, row] of requests) this.#requests.set(backend, row);
+    this.#readAtMs = atMs;
     return samples;
   }
 

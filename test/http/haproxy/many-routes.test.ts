@@ -15,7 +15,7 @@ test("1,000 routes take one reload, after which a task or a route changes with a
   await f.serve({ routes: routes.slice(0, 1), endpoints });
   await underLoad(
     async () => assert.equal((await f.http("r0.test", "/", { method: "POST" })).body, "task"),
-    async () => void (await f.serve({ routes, endpoints })),
+    () => f.serve({ routes, endpoints }),
   );
   for (const { id } of routes) assert.equal((await f.http(`${id}.test`)).body, "task");
   assert.equal((await f.totals()).size, 1_000);

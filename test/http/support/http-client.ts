@@ -69,7 +69,7 @@ export async function send(options: RequestOptions): Promise<Answer> {
 }
 
 /** Repeats `one` in four loops until `work` ends, and returns the number of calls. Rejects if one of them does. */
-export async function underLoad(one: () => Promise<void>, work: () => Promise<void>): Promise<number> {
+export async function underLoad(one: () => Promise<void>, work: () => Promise<unknown>): Promise<number> {
   const done = new AbortController();
   let count = 0;
   const loop = async (): Promise<void> => {

@@ -79,7 +79,9 @@ export class RouterFixture {
   /** Considers only reports that arrive after the call. */
   async untilReport(isWanted: (report: RouterReport) => boolean): Promise<RouterReport> {
     const start = this.reports.length;
-    for (const endMs = clock.monotonicMs() + WAIT_MS_MAX; clock.monotonicMs() < endMs; await sleep(5)) {
+    const endMs = clock.monotonicMs() + WAIT_MS_MAX;
+    while (clock.monotonicMs() < endMs) {
+      await sleep(5);
       const found = this.reports.slice(start).find(isWanted);
       if (found !== undefined) return found;
     }
