@@ -68,7 +68,8 @@ export class Withdrawals {
         const uplink = this.#uplink;
         if (uplink !== undefined && uplink !== failed?.uplink) {
           try {
-            return await uplink(taskId, signal, { waitedMs: Math.floor(clock.monotonicMs() - startedMs) });
+            await uplink(taskId, signal, { waitedMs: Math.floor(clock.monotonicMs() - startedMs) });
+            return;
           } catch (error) {
             if (signal.aborted || error instanceof AssertionError) throw error;
             failed = { uplink, error, atMs: clock.monotonicMs() };

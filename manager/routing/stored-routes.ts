@@ -29,5 +29,5 @@ export function isRouter(node: NormalizedNode, constraints: readonly string[]): 
 }
 
 export function isDraining({ description, spec }: NormalizedNode): boolean {
-  return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown === true;
+  return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown;
 }

@@ -5,6 +5,7 @@ import { Notifier } from "../../../proto/base/notifier.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isDraining } from "../../routing/stored-routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { EntryKey } from "./catalog.ts";
@@ -168,8 +169,11 @@ export class RouterWatch {
   }
 
   #nodes(): readonly NormalizedNode[] {
-    const { nodes } = this.#options.view();
-    return this.#options.catalog.routerIds().flatMap((id) => nodes.get(id) ?? []);
+    const view = this.#options.view();
+    // A node that a restored manager replaced will never report, but is marked down only later.
+    const replaced = restoreHoldOf(view)?.replacedNodeIds ?? [];
+    const ids = this.#options.catalog.routerIds().filter((id) => !replaced.includes(id));
+    return ids.flatMap((id) => view.nodes.get(id) ?? []);
   }
 }
 

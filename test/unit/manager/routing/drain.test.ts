@@ -14,9 +14,9 @@ interface Scene {
   readonly withdraw: (taskId: string, waitedMs?: number) => Promise<() => string>;
 }
 
-function outcome(wait: Promise<readonly string[] | void>): () => string {
+function outcome(wait: Promise<readonly string[]>): () => string {
   let result = "waiting";
-  void wait.then((late) => (result = late?.join() ?? ""));
+  void wait.then((late) => (result = late.join()));
   return () => result;
 }
 
@@ -97,7 +97,7 @@ test("a start waits briefly until the routers serve the task", async () => {
   const { cluster, n1, n2 } = await scene();
   const start = async (id: string): Promise<() => string> => {
     await cluster.addTask(id, { slot: Number(id.slice(1)), state: TaskState.STARTING });
-    const result = outcome(cluster.feed.announce([id], cluster.signal));
+    const result = outcome(cluster.feed.announce([id], cluster.signal).then(() => []));
     await cluster.settle();
     await n1.report();
     return result;
