@@ -3,14 +3,16 @@
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 
-/** Concatenates all pages into one. Every field of a page must be a list. */
+/** Concatenates all pages into one. A field that is not a list comes from the first page. */
 export async function collectPages<Page extends object>(pages: AsyncIterable<Page>): Promise<Page> {
-  const merged: Record<string, unknown[]> = {};
+  const merged: Record<string, unknown> = {};
   let count = 0;
   for await (const page of pages) {
     count += 1;
-    for (const [name, items] of Object.entries(page) as [string, readonly unknown[]][])
-      (merged[name] ??= []).push(...items);
+    for (const [name, items] of Object.entries(page) as [string, unknown][]) {
+      if (Array.isArray(items)) ((merged[name] ??= []) as unknown[]).push(...(items as readonly unknown[]));
+      else if (count === 1) merged[name] = items;
+    }
   }
   if (count === 0) throw new SwarmError("Internal", "a list response had no pages");
   return merged as Page;

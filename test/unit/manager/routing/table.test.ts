@@ -1,17 +1,20 @@
 // Tests which routing entries each node gets, and what ListRoutes says that routers serve.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { RouterLink } from "../../../../agent/router-link.ts";
 import type { RoutingTable } from "../../../../agent/router/types.ts";
 import { checkReport } from "../../../../manager/routing/check-report.ts";
+import { listRoutes } from "../../../../manager/routing/list.ts";
 import { Certificate } from "../../../../proto/gen/certificates.ts";
 import { Meta, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { AutoscalePolicy, RouterConfig } from "../../../../proto/gen/route-specs.ts";
-import { RouterReport, TrafficSample } from "../../../../proto/gen/routes.ts";
+import { type ListRoutesResponse, RouterReport, TrafficSample } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { routeTargetsOf } from "../../../../proto/model/routes/targets.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addService, webSpec } from "../../../support/cluster-state.ts";
 import { type Follower, RoutingCluster, route } from "../../../support/routing-cluster.ts";
 
@@ -72,6 +75,13 @@ test("a task's change sends one entry, whatever the number of routes", async () 
     kinds.filter((kind) => kind !== "service"),
     ["endpoint"],
   );
+});
+
+test("a list of several pages has every route once, and the routers and their settings", async () => {
+  const cluster = await RoutingCluster.open(Array.from({ length: 250 }, (_, index) => route(`h${index}.test`)));
+  const pages = [...listRoutes(cluster, { serviceIds: [] })];
+  const { config, routers, routes } = await collectPages(Readable.from(pages) as AsyncIterable<ListRoutesResponse>);
+  assert.deepEqual([pages.length, routes.length, routers.length, config?.httpPort], [2, 250, 2, 80]);
 });
 
 test("an old task serves a route at its own port, also after a rename", async () => {
