@@ -94,7 +94,7 @@ async function withCaddy<T>(lab: BenchLab, task: string, body: (caddy: Proxy) =>
   child.stderr.on("data", (data: Buffer) => (log += data.toString()));
   try {
     await eventually(
-      () => log.includes("serving initial configuration"),
+      () => log.includes("serving initial configuration") || undefined,
       () => `Caddy starts: ${log}`,
     );
     return await body({ port: CADDY_PORT, caPem, pids: [defined(child.pid, "Caddy has started")] });

@@ -16,7 +16,7 @@ const HOST = "dash.localhost";
 
 // It would take precedence over TSSWARM_CONTEXT_DATA.
 delete process.env["TSSWARM_CONTEXT"];
-const lab = await openTestLab({ name: "dashroute", managers: 2, workers: 1 });
+const lab = await openTestLab({ name: "droute", managers: 2, workers: 1 });
 const forward = await openForward();
 await forward.to(lab, "w1", forward.port);
 const origin = `https://${HOST}:${forward.port}`;
@@ -37,11 +37,11 @@ function curl(url: string, to: string): Promise<Ran> {
   return lab.on("w1", ["curl", ...flags, "--connect-to", `::${to}`, url]);
 }
 
-await test("a route without HTTPS is refused", async () => {
+test("a route without HTTPS is refused", async () => {
   for (const [route, reason] of [
     [HOST, /the dashboard needs a certificate for dash.localhost: set up ACME/],
     [`${HOST},tls=none`, /served only over HTTPS/],
-    ["*.localhost,tls=internal", /cannot have a wildcard host/],
+    ["*.dash.localhost,tls=internal", /cannot have a wildcard host/],
     [`${HOST},sticky`, /unknown key "sticky"/],
   ] as const) {
     const { code, stderr } = await update("--dashboard-route", route);
@@ -50,7 +50,7 @@ await test("a route without HTTPS is refused", async () => {
   }
 });
 
-await test("each manager's link signs in on that manager, and the sign-in survives a reload", async () => {
+test("each manager's link signs in on that manager, and the sign-in survives a reload", async () => {
   const set = await update("--router-https-port", `${forward.port}`, "--dashboard-route", `${HOST},tls=internal`);
   assert.equal(set.code, 0, set.stderr);
   assert.ok(set.stdout.includes(`The dashboard is served at ${origin}\n`), set.stdout);
@@ -67,23 +67,23 @@ await test("each manager's link signs in on that manager, and the sign-in surviv
   }
 });
 
-await test("plain HTTP is redirected, and a manager serves the page only to routers", async () => {
+test("plain HTTP is redirected, and a manager serves the page only to routers", async () => {
   assert.equal((await curl(`http://${HOST}/`, "127.0.0.1:80")).stdout, "308");
   assert.equal((await curl(`${origin}/`, `127.0.0.1:${forward.port}`)).stdout, "200");
   assert.equal((await curl(`https://${DASHBOARD_SERVER_NAME}/`, `${lab.address("m1")}:2377`)).stdout, "000");
 });
 
-await test("an allow-list applies to the dashboard", async () => {
+test("an allow-list applies to the dashboard", async () => {
   assert.equal((await update("--dashboard-route", `${HOST},tls=internal,allow=${lab.address("w1")}`)).code, 0);
   assert.equal((await curl(`${origin}/`, `127.0.0.1:${forward.port}`)).stdout, "403");
   assert.equal((await curl(`${origin}/`, `${lab.address("w1")}:${forward.port}`)).stdout, "200");
 });
 
-await test("removing the route stops the dashboard and the routers", async () => {
+test("removing the route stops the dashboard and the routers", async () => {
   assert.equal((await update("--dashboard-route", "none")).code, 0);
   assert.match((await requestLink("m1")).stderr, /does not serve the dashboard/);
   await eventually(
-    async () => (await curl(`http://${HOST}/`, "127.0.0.1:80")).stdout === "000",
+    async () => (await curl(`http://${HOST}/`, "127.0.0.1:80")).stdout === "000" || undefined,
     () => "the router stops",
   );
 });
