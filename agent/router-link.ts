@@ -1,12 +1,19 @@
 // Connects the router to the leader: passes it the routing part of each network table, and sends its reports.
 
 import { SwarmError } from "../proto/base/errors.ts";
-import type { RouterReport } from "../proto/gen/routes.ts";
+import type { NetworkEntry } from "../proto/gen/networks.ts";
+import type { RouterEntry, RouterReport } from "../proto/gen/routes.ts";
 import { withKeptRoutes } from "./kept-routes.ts";
-import type { NetworkTableCopy } from "./network/table/table.ts";
 import type { Router, RoutingTable, SendReport } from "./router/types.ts";
 
-type Table = Pick<NetworkTableCopy, "sequence" | "routing" | "endpoints" | "networks">;
+interface Table extends Pick<RoutingTable, "sequence" | "endpoints"> {
+  readonly networks: ReadonlyMap<string, NetworkEntry>;
+  readonly routing: {
+    readonly router: ReadonlyMap<string, RouterEntry>;
+    readonly route: RoutingTable["routes"];
+    readonly certificate: RoutingTable["certificates"];
+  };
+}
 
 export class RouterLink {
   readonly #open: (send: SendReport) => Router;

@@ -30,7 +30,6 @@ import {
 import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
-import type { WithdrawTask } from "./network/withdrawals.ts";
 import type { RouterLink } from "./router-link.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
@@ -106,6 +105,9 @@ export interface VolumeFollower {
   run(client: Client<typeof DispatcherService>, sessionId: string, signal: AbortSignal): Promise<void>;
   readonly serve: ServeVolumes;
 }
+
+/** `routed` is set for a routed task, with the time for which earlier calls have waited. */
+type WithdrawTask = (taskId: string, signal: AbortSignal, routed?: { readonly waitedMs: number }) => Promise<void>;
 
 export interface NetworkFollower {
   /** The last network table received, if any. */
