@@ -20,6 +20,8 @@ import type { Traffic } from "./traffic.ts";
 const SURGE = 1.2;
 /** A surge is first measured only in part, so for this long after it any load above the target adds replicas. */
 const FOLLOW_UP_MS = 4_000;
+/** A reading with a smaller certain part has too few requests for a follow-up. */
+const FOLLOW_UP_CERTAINTY = 0.65;
 /** The time between two steps down, unless the scale-down delay is shorter. */
 const STEP_DOWN_MS = 60_000;
 
@@ -56,7 +58,7 @@ function up({ now, policy, replicas, service }: Situation, history: LoadHistory,
   const { scaling } = service;
   const isFollowUp = scaling !== undefined && scaling.to > scaling.from && Math.abs(now - scaling.atMs) <= FOLLOW_UP_MS;
   const surges = load.readings.filter(({ certain, target }) => certain / target > replicas * SURGE);
-  const rising = isFollowUp ? load.readings.filter(({ certain, total }) => certain * SURGE >= total) : [];
+  const rising = isFollowUp ? load.readings.filter(({ certain, total }) => certain >= total * FOLLOW_UP_CERTAINTY) : [];
   const level = highest([...surges, ...rising, ...history.averages(now)]);
   if (level === undefined || tasksFor(level) <= replicas) return undefined;
   const needed = Math.ceil(tasksFor(level));
@@ -71,6 +73,8 @@ function up({ now, policy, replicas, service }: Situation, history: LoadHistory,
 
 function down(situation: Situation, history: LoadHistory, load: Load): Decision {
   const { policy, replicas } = situation;
+  if (replicas < policy.max && load.readings.some((reading) => tasksFor(reading) > replicas))
+    return { replicas, reason: "it scales up if the load stays above the target" };
   if (replicas <= policy.min) return { replicas, reason: "it is at its minimum" };
   if (load.missing !== undefined) return { replicas, reason: `not scaling down, because ${load.missing}` };
   const stop = policy.min === 0 ? stopIfIdle(situation, history) : undefined;

@@ -36,6 +36,14 @@ test("when the load rises five times, enough replicas are requested within four 
     for (let seed = 1; seed <= 5; seed += 1) assert.ok(simulateStep(metric, seed) <= 4, `${metric}, seed ${seed}`);
 });
 
+test("a surge that is first measured in part gets all of its replicas without waiting for the average", () => {
+  const simulation = AutoscaleSimulation.start("min=2,max=20,requests=20");
+  simulation.run(60, { requests: 30 });
+  simulation.run(2, { requests: 130 });
+  simulation.run(3, { requests: 170 });
+  assert.ok(simulation.replicas >= 9, `${simulation.replicas} replicas`);
+});
+
 test("steady load neither wakes the passes nor commits anything", () => {
   const simulation = AutoscaleSimulation.start(REQUESTS);
   const { version } = simulation.cluster.view;

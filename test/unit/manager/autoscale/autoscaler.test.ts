@@ -38,7 +38,7 @@ test("it queries nodes only for a CPU or memory target, survives their errors, a
     cluster.updateService(SERVICE_ID, (spec) => ({ ...spec, autoscale }));
 
   await wait(5);
-  assert.equal(seen.queries, 0);
+  assert.partialDeepStrictEqual({ ...seen }, { queries: 0 });
   setPolicy(undefined);
   await wait(2);
   assert.equal(clock.pending, 0);
@@ -46,7 +46,7 @@ test("it queries nodes only for a CPU or memory target, survives their errors, a
   setPolicy(AutoscalePolicy.create({ min: 1, max: 4, nanoCpus: 1e9 }));
   await wait(5);
   assert.ok(seen.queries >= 8 && seen.queries <= 12, `${seen.queries} queries of two nodes in 5 s`);
-  assert.equal(seen.wakes, 0);
+  assert.partialDeepStrictEqual({ ...seen }, { wakes: 0 });
   seen.isFailing = false;
   await wait(4);
   assert.ok(seen.wakes > 0);
