@@ -1,7 +1,7 @@
 // Tests traffic canaries with real routers: the share, a promotion, a rollback, a pause and a leader change.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { before, test } from "node:test";
 import { isCompleted } from "../../proto/model/service/update-plan.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import type { Ran } from "../cluster/support/program.ts";
@@ -9,21 +9,21 @@ import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 
 /** Responds with $RELEASE, which for "bad" comes with status 500. */
-const SERVE = `mkdir -p /www/cgi-bin
+const SERVE = `mkdir -p /www/cgi-bin; echo ok >/www/health
 printf '#!/bin/sh\\nprintf "Status: 500 Failed\\\\r\\\\n\\\\r\\\\nbad\\\\n"' >/www/cgi-bin/index.cgi; chmod +x /www/cgi-bin/index.cgi
 [ $RELEASE = bad ] || echo $RELEASE >/www/index.html
 exec busybox httpd -f -p 8080 -h /www`;
 const FLAGS = [
   ...["--route=shop.test:8080", "--env=RELEASE=one", "--stop-grace-period=1ms", "--constraint=node.hostname==m3"],
-  ...["--update-monitor=0s", "--rollback-monitor=0s", "--health-interval=300ms", "--health-retries=100"],
-  "--health-cmd=busybox nc -z 127.0.0.1 8080",
+  ...["--update-monitor=0s", "--rollback-monitor=0s", "--health-interval=300ms", "--health-retries=20"],
+  "--health-cmd=wget -qO- http://127.0.0.1:8080/health",
 ];
 const BATCH = 200;
 const BATCHES_MAX = 1_000;
 
 const lab = await openTestLab({ name: "canary", managers: 3, workers: 0 });
 lab.entryNode = "m3";
-await lab.run("service", "create", "--name=shop", ...FLAGS, DEMO, "sh", "-c", SERVE);
+before(() => lab.run("service", "create", "--name=shop", ...FLAGS, DEMO, "sh", "-c", SERVE));
 
 /** Sends one batch of requests, and returns the release of each response. */
 async function batch(): Promise<readonly string[]> {
