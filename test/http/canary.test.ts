@@ -1,12 +1,13 @@
 // Tests traffic canaries with real routers: the share, a promotion, a rollback, a pause and a leader change.
 
 import assert from "node:assert/strict";
-import { before, test } from "node:test";
+import { before, beforeEach, test } from "node:test";
+import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { isCompleted } from "../../proto/model/service/update-plan.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { eventually } from "../cluster/support/timeouts.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 
 /** Responds with $RELEASE, which for "bad" comes with status 500. */
 const SERVE = `mkdir -p /www/cgi-bin; echo ok >/www/health
@@ -24,6 +25,10 @@ const BATCHES_MAX = 1_000;
 const lab = await openTestLab({ name: "canary", managers: 3, workers: 0 });
 lab.entryNode = "m3";
 before(() => lab.run("service", "create", "--name=shop", ...FLAGS, DEMO, "sh", "-c", SERVE));
+beforeEach(async () => {
+  const { updateStatus } = await lab.control.getService({ ref: "shop" }, { signal: bound() });
+  assert.equal(pendingCanary(updateStatus), undefined, "an earlier test left its canary behind");
+});
 
 /** Sends one batch of requests, and returns the release of each response. */
 async function batch(): Promise<readonly string[]> {
@@ -120,5 +125,5 @@ test("a new leader takes over a canary and judges it", async () => {
   assert.equal(code, 0, stderr);
   assert.match(stdout, /the canary was promoted: it failed 0 of \d+ requests/);
   assert.deepEqual([...new Set(batches.flat())].sort(), ["three", "two"]);
-  assert.ok(isCompleted((await lab.control.getService({ ref: "shop" }, {})).updateStatus));
+  assert.ok(isCompleted((await lab.control.getService({ ref: "shop" }, { signal: bound() })).updateStatus));
 });
