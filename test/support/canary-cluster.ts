@@ -10,7 +10,7 @@ import { type Change, UpdateCluster, image, withTask } from "./update-cluster.ts
 
 export const routed: Change = (spec) => ({
   ...spec,
-  routes: { routes: [RouteConfig.create({ hosts: ["web.example.com"], port: 8080 })] },
+  routes: { routes: [{ ...RouteConfig.create({ port: 8080 }), hosts: ["web.example.com"] }] },
 });
 
 export function mounting(fields: Partial<Pick<Mount, "source" | "type" | "readOnly" | "volumeShared">>): Change {

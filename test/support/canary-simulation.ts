@@ -31,7 +31,10 @@ export const HEALTHY: Version = { errorRate: 0.001, latencyMs: 20 };
 const SHARE = 0.05;
 const DURATION_MS = 300_000;
 
-export function simulateReleases(release: Release, { count = 100, seed = 1 } = {}): Outcomes {
+export function simulateReleases(
+  release: Release,
+  { count = 100, seed = 1 }: { readonly count?: number; readonly seed?: number } = {},
+): Outcomes {
   const random = seededRandom(seed);
   const results = Array.from({ length: count }, () => simulateRelease(release, random));
   const having = (kind: Judgement["kind"]): typeof results => results.filter((result) => result.kind === kind);

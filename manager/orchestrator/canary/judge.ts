@@ -76,7 +76,7 @@ function finalJudgement(
   return { kind: "promote", reason: `${errors.text}${percentileText({ baseline, canary })}` };
 }
 
-/** A refused connection is an error, but its request is counted for the task that it was then sent to. */
+/** Errors can outnumber the requests, if their requests were sent before the observation began. */
 function errorRate({ errors, requests }: Traffic): Rate {
   return { bad: errors, total: Math.max(requests, errors) };
 }

@@ -57,7 +57,7 @@ test("a few early errors wait for the end, where weak evidence pauses", () => {
   assert.match(verdict({ canary: traffic(1_000, { errors: 6 }), baseline }), /^pause: may be worse: it failed 6 of/);
 });
 
-test("refused connections count as failed requests", () => {
+test("errors count even if their requests were sent before the observation", () => {
   assert.match(verdict({ canary: traffic(0, { errors: 50 }), baseline: traffic(1_000) }), /^rollBack: failed 50 of 50/);
 });
 
