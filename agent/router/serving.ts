@@ -6,7 +6,7 @@ import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { type Measurement, NOT_MEASURED, Reporter, type Status } from "./reporter.ts";
 import { type Applied, Reconciler } from "./runtime/reconciler.ts";
-import { Worker } from "./runtime/worker.ts";
+import { Worker, oldWorker } from "./runtime/worker.ts";
 import { Meter, type Workers, drainingTasks, heldRequests } from "./traffic/meter.ts";
 import { listenForWakes } from "./traffic/wake-socket.ts";
 import type { RouterOptions, RoutingTable } from "./types.ts";
@@ -156,7 +156,7 @@ export class Serving {
     const { process } = this.#options;
     return {
       current: new Worker(process, current, signal),
-      old: old.map((pid) => new Worker(process, pid, signal)),
+      old: old.map((pid) => oldWorker(process, pid, signal)),
       // An old worker stops responding when its last connection closes.
       unlessExited: (read) =>
         read().catch((error: unknown) => {

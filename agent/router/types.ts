@@ -69,6 +69,8 @@ export interface HaproxyProcess {
   workers(signal: AbortSignal): Promise<{ readonly current: number | undefined; readonly old: readonly number[] }>;
   /** Sends one line to the master socket and returns the response. "@!PID COMMAND" addresses a worker. */
   master(line: string, signal: AbortSignal): Promise<string>;
+  /** The same for `worker.sock`, which the configuration must declare. Only this line may hold several commands. */
+  worker(line: string, signal: AbortSignal): Promise<string>;
   /** Lets open requests finish within a bound, ends the supervisor and removes the directory. */
   stop(signal: AbortSignal): Promise<void>;
 }

@@ -66,6 +66,7 @@ function section(title: string, lines: readonly string[]): string[] {
 function globals({ confinement }: Settings): string[] {
   return section("global", [
     ...confinement,
+    "stats socket unix@worker.sock mode 600 level admin",
     "fd-hard-limit 100000",
     // With SO_REUSEPORT, another program's port would be shared without an error.
     "noreuseport",

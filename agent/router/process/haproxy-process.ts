@@ -1,7 +1,7 @@
 // Runs HAProxy in master-worker mode under a supervisor. All state is in one directory, so a new daemon adopts a running
 // HAProxy just by using it.
 
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { findHaproxy, locateHaproxy } from "../../../native/index.ts";
@@ -12,7 +12,7 @@ import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { HaproxyProcess } from "../types.ts";
-import { MASTER_SOCKET, type Processes, parseProcesses, sendToMaster } from "./master-socket.ts";
+import { MASTER_SOCKET, type Processes, WORKER_SOCKET, parseProcesses, sendCommand } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
 import { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
 
@@ -76,15 +76,23 @@ class SupervisedHaproxy implements HaproxyProcess {
   async workers(signal: AbortSignal): Promise<Pick<Processes, "current" | "old">> {
     for (let poll = 0; poll < POLLS_MAX && (await this.isRunning()); poll++) {
       const found = await this.#processes(signal);
-      if (found !== undefined) return { current: found.current, old: found.old };
+      if (found !== undefined) return { current: found.current, old: found.old.filter(isAlive) };
       await this.#options.clock.sleep(POLL_MS, signal);
     }
     return { current: undefined, old: [] };
   }
 
-  master(line: string, parent: AbortSignal): Promise<string> {
+  master(line: string, signal: AbortSignal): Promise<string> {
+    return this.#send({ socket: MASTER_SOCKET, line }, signal);
+  }
+
+  worker(line: string, signal: AbortSignal): Promise<string> {
+    return this.#send({ socket: WORKER_SOCKET, line }, signal);
+  }
+
+  #send(command: Readonly<Record<"socket" | "line", string>>, parent: AbortSignal): Promise<string> {
     const deadline = { clock: this.#options.clock, ms: COMMAND_MS_MAX, what: "a command to HAProxy", parent };
-    return withDeadline(deadline, (signal) => sendToMaster({ directory: this.directory, line }, signal));
+    return withDeadline(deadline, (signal) => sendCommand({ directory: this.directory, ...command }, signal));
   }
 
   /** An abort ends the grace period early. */
@@ -188,6 +196,19 @@ class SupervisedHaproxy implements HaproxyProcess {
     return withDeadline({ clock, ms: KILL_MS_MAX, what: "killing HAProxy" }, async (signal) => {
       while (signalSupervisor(this.directory, "kill")) await clock.sleep(POLL_MS, signal);
     });
+  }
+}
+
+/**
+ * The master keeps listing a worker that exited during a reload, and leaks a connection for each command to it. The
+ * command line of such a zombie is empty.
+ */
+function isAlive(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`).length > 0;
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+    throw error;
   }
 }
 

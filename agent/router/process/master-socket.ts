@@ -1,10 +1,11 @@
-// Sends commands to HAProxy's master socket, and parses its list of processes.
+// Sends commands to HAProxy's sockets, and parses the master's list of processes.
 
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 
 export const MASTER_SOCKET = "master.sock";
+export const WORKER_SOCKET = "worker.sock";
 const RESPONSE_BYTES_MAX = 64 * 1_048_576;
 
 export interface Processes {
@@ -15,21 +16,21 @@ export interface Processes {
   readonly old: readonly number[];
 }
 
-/** Throws Unavailable if the master does not accept the command, as during a reload. */
-export async function sendToMaster(
-  { directory, line }: Readonly<Record<"directory" | "line", string>>,
+/** Throws Unavailable if HAProxy does not accept the command, as during a reload. */
+export async function sendCommand(
+  { directory, line, socket }: Readonly<Record<"directory" | "socket" | "line", string>>,
   signal: AbortSignal,
 ): Promise<string> {
   try {
     // The directory's own path may be too long for a socket address.
     await using handle = await open(directory, "r");
     signal.throwIfAborted();
-    return await exchange({ path: `/proc/self/fd/${handle.fd}/${MASTER_SOCKET}`, line }, signal);
+    return await exchange({ path: `/proc/self/fd/${handle.fd}/${socket}`, line }, signal);
   } catch (error) {
     signal.throwIfAborted();
     if (isSwarmError(error)) throw error;
     const reason = (error as NodeJS.ErrnoException).code ?? errorText(error);
-    throw new SwarmError("Unavailable", `cannot reach HAProxy at ${directory}/${MASTER_SOCKET}: ${reason}`, {
+    throw new SwarmError("Unavailable", `cannot reach HAProxy at ${directory}/${socket}: ${reason}`, {
       cause: error,
     });
   }

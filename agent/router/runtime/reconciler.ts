@@ -17,6 +17,7 @@ import { type WorkerState, readState } from "./state.ts";
 import { Worker } from "./worker.ts";
 
 const RELOAD_RETRY_MS = 10_000;
+const HANDOVER = { pollMs: 20, pollsMax: 100 };
 const DELETIONS_MAX = 200;
 
 export interface ReconcilerOptions extends RouterOptions {
@@ -171,7 +172,12 @@ export class Reconciler {
     const { current } = await process.workers(signal);
     if (current === undefined) throw new SwarmError("Unavailable", "HAProxy exited right after it started");
     logger.debug("HAProxy has a new worker", { pid: current });
-    return readState(new Worker(process, current, signal));
+    const worker = new Worker(process, current, signal);
+    // If the socket keeps failing, reading the state throws the reason.
+    const ownsSocket = (): Promise<boolean> => worker.ownsSocket().catch(() => false);
+    for (let poll = 0; poll < HANDOVER.pollsMax && !(await ownsSocket()); poll++)
+      await clock.sleep(HANDOVER.pollMs, signal);
+    return readState(worker);
   }
 
   /** A host's new certificate is added before its old one is removed. */

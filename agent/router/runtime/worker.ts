@@ -1,4 +1,4 @@
-// Sends commands to one HAProxy worker through the master socket.
+// Sends commands to HAProxy's workers.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { HaproxyProcess } from "../types.ts";
@@ -8,12 +8,19 @@ const LINE_BYTES_MAX = 8_000;
 /** Changes succeed silently, or with one of these lines. */
 const SUCCESS = /^(?:|New server registered\.)$/;
 
-export class Worker {
+export interface ReadableWorker {
   readonly pid: number;
-  readonly #process: Pick<HaproxyProcess, "master">;
+  /** Runs the commands in order, and returns the lines of all responses. Throws Unavailable if the worker is gone. */
+  query(commands: readonly string[]): Promise<string[]>;
+}
+
+/** The current worker, through its own socket. */
+export class Worker implements ReadableWorker {
+  readonly pid: number;
+  readonly #process: Pick<HaproxyProcess, "worker">;
   readonly #signal: AbortSignal;
 
-  constructor(process: Pick<HaproxyProcess, "master">, pid: number, signal: AbortSignal) {
+  constructor(process: Pick<HaproxyProcess, "worker">, pid: number, signal: AbortSignal) {
     this.pid = pid;
     this.#process = process;
     this.#signal = signal;
@@ -21,41 +28,72 @@ export class Worker {
 
   /** Returns the response, whatever it says. */
   send(command: string): Promise<string> {
-    return this.#process.master(`@!${this.pid} ${command}`, this.#signal);
+    return this.#process.worker(command, this.#signal);
   }
 
-  /** Runs the commands in order, and returns the lines of all responses. Throws if the worker exits meanwhile. */
+  /** Right after a reload, the old worker may still accept connections on the socket. */
+  async ownsSocket(): Promise<boolean> {
+    return this.#isOwn(await this.send("show info"));
+  }
+
   async query(commands: readonly string[]): Promise<string[]> {
     const responses: string[] = [];
-    for (const batch of this.#batches(commands)) responses.push(await this.#sendBatch(batch));
+    for (const batch of batches(commands)) responses.push(await this.#sendBatch(batch));
     return responses.join("\n").split("\n");
   }
 
   /** Throws at the first batch in which a command fails. */
   async change(commands: readonly string[]): Promise<void> {
-    for (const batch of this.#batches(commands)) {
+    for (const batch of batches(commands)) {
       const failure = (await this.#sendBatch(batch)).split("\n").find((line) => !SUCCESS.test(line));
       if (failure !== undefined) throw new SwarmError("Internal", `HAProxy rejected a change: ${failure}`);
     }
   }
 
-  /** An empty response could mean success or a lost connection, so a last command with a known response follows. */
+  /** An empty response could mean success or a lost connection, so a last command shows which worker got to the end. */
   async #sendBatch(batch: string): Promise<string> {
-    const response = await this.#process.master(`${batch}@!${this.pid} show cli level`, this.#signal);
-    const end = /(?:^|\n)admin\n+$/.exec(response.slice(-16));
-    if (end === null) throw new SwarmError("Unavailable", `HAProxy's worker ${this.pid} did not respond`);
-    return response.slice(0, -end[0].length);
+    const response = await this.send(`${batch}show info`);
+    const end = response.lastIndexOf("Name: HAProxy\n");
+    if (end < 0 || !this.#isOwn(response.slice(end))) throw gone(this.pid);
+    return response.slice(0, end);
   }
 
-  *#batches(commands: readonly string[]): Generator<string> {
-    let batch = "";
-    for (const command of commands) {
-      if (batch !== "" && batch.length + command.length > LINE_BYTES_MAX) {
-        yield batch;
-        batch = "";
-      }
-      batch += `@!${this.pid} ${command}; `;
-    }
-    if (batch !== "") yield batch;
+  #isOwn(info: string): boolean {
+    return info.includes(`\nPid: ${this.pid}\n`);
   }
+}
+
+/**
+ * An old worker can be reached only through the master. Invariant: each line has one command. If a worker is gone, the
+ * master never closes a connection with a second one, and after ten such connections it accepts no more.
+ */
+export function oldWorker(process: Pick<HaproxyProcess, "master">, pid: number, signal: AbortSignal): ReadableWorker {
+  return {
+    pid,
+    query: async (commands) => {
+      const responses: string[] = [];
+      for (const command of commands) {
+        const response = await process.master(`@!${pid} ${command}`, signal);
+        if (!response.endsWith("\n") || /^Can't (?:find|connect)/.test(response)) throw gone(pid);
+        responses.push(response);
+      }
+      return responses.join("\n").split("\n");
+    },
+  };
+}
+
+function gone(pid: number): SwarmError {
+  return new SwarmError("Unavailable", `HAProxy's worker ${pid} did not respond`);
+}
+
+function* batches(commands: readonly string[]): Generator<string> {
+  let batch = "";
+  for (const command of commands) {
+    if (batch !== "" && batch.length + command.length > LINE_BYTES_MAX) {
+      yield batch;
+      batch = "";
+    }
+    batch += `${command}; `;
+  }
+  if (batch !== "") yield batch;
 }

@@ -5,13 +5,13 @@ import type { TrafficSample } from "../../../proto/gen/routes.ts";
 import { addLatencies } from "../../../proto/model/routes/latency.ts";
 import type { Plan } from "../config/plan.ts";
 import { taskOf } from "../config/servers.ts";
-import type { Worker } from "../runtime/worker.ts";
+import type { ReadableWorker } from "../runtime/worker.ts";
 import { readServers, readTable } from "./statistics.ts";
 import { WorkerMeter } from "./worker-meter.ts";
 
 export interface Workers {
-  readonly current: Worker;
-  readonly old: readonly Worker[];
+  readonly current: ReadableWorker;
+  readonly old: readonly ReadableWorker[];
   /** Reads from an old worker, and returns undefined if the worker has exited. */
   readonly unlessExited: <T>(read: () => Promise<T>) => Promise<T | undefined>;
 }
@@ -25,14 +25,14 @@ export class Meter {
     this.#clock = clock;
   }
 
-  of({ pid }: Pick<Worker, "pid">): WorkerMeter {
+  of({ pid }: Pick<ReadableWorker, "pid">): WorkerMeter {
     const meter = this.#meters.get(pid) ?? new WorkerMeter(this.#clock);
     this.#meters.set(pid, meter);
     return meter;
   }
 
   /** Reads a worker's counters now, and includes them in the next measurement. */
-  async measureEarly(worker: Worker, plan: Pick<Plan, "backends">): Promise<void> {
+  async measureEarly(worker: ReadableWorker, plan: Pick<Plan, "backends">): Promise<void> {
     const samples = await this.of(worker).measure(worker, plan);
     this.#early = merge([...this.#early, ...samples.map((sample) => ({ ...sample, open: 0 }))]);
   }
@@ -62,7 +62,7 @@ export class Meter {
 
 /** Tasks that get no new requests but have open ones. `withdrawn` names the current worker's backends with such servers. */
 export async function drainingTasks(workers: Workers, plan: Plan, withdrawn: readonly string[]): Promise<string[]> {
-  const openTasks = async (worker: Worker, among?: readonly string[]): Promise<string[]> => {
+  const openTasks = async (worker: ReadableWorker, among?: readonly string[]): Promise<string[]> => {
     const busy = await readTable(worker, ["requests data.conn_cur gt 0"]);
     const servers = await readServers(worker, new Set(among?.filter((backend) => busy.has(backend)) ?? busy.keys()));
     return [...servers].flatMap(([name, { open }]) => (open > 0 ? taskOf(name).taskId : []));
@@ -77,7 +77,7 @@ export async function drainingTasks(workers: Workers, plan: Plan, withdrawn: rea
 }
 
 /** The number of requests that wait for a task, by service ID. */
-export async function heldRequests(worker: Worker, plan: Plan): Promise<Map<string, number>> {
+export async function heldRequests(worker: ReadableWorker, plan: Plan): Promise<Map<string, number>> {
   const held = new Map<string, number>();
   for (const [name, row] of await readTable(worker, ["held data.conn_cur gt 0"])) {
     const backend = plan.backends.get(name);

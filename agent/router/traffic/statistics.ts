@@ -1,6 +1,6 @@
 // Reads a worker's stick tables and the counters of its servers.
 
-import type { Worker } from "../runtime/worker.ts";
+import type { ReadableWorker } from "../runtime/worker.ts";
 
 /** Above this many names, one command for everything is cheaper than one for each. */
 export const SINGLE_QUERIES_MAX = 200;
@@ -24,7 +24,7 @@ export interface ServerCounters {
 }
 
 /** Each selection is a table's name with an optional filter. Returns the rows by key. */
-export async function readTable(worker: Worker, selections: readonly string[]): Promise<Map<string, Row>> {
+export async function readTable(worker: ReadableWorker, selections: readonly string[]): Promise<Map<string, Row>> {
   const rows = new Map<string, Row>();
   for (const line of await worker.query(selections.map((selection) => `show table ${selection}`))) {
     const [, key, data = ""] = /^0x\w+: key=(\S+) (.*)/.exec(line) ?? [];
@@ -40,7 +40,10 @@ export async function readTable(worker: Worker, selections: readonly string[]): 
 }
 
 /** Returns the counters of the servers in these backends, by name. */
-export async function readServers(worker: Worker, backends: ReadonlySet<string>): Promise<Map<string, ServerCounters>> {
+export async function readServers(
+  worker: ReadableWorker,
+  backends: ReadonlySet<string>,
+): Promise<Map<string, ServerCounters>> {
   const selected = backends.size > SINGLE_QUERIES_MAX ? ["-1"] : [...backends];
   const servers = new Map<string, ServerCounters>();
   let columns: ReadonlyMap<string, number> | undefined;

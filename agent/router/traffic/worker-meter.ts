@@ -7,7 +7,7 @@ import { RECENT_MS } from "../config/config-file.ts";
 import { DASHBOARD_BACKEND } from "../config/dashboard.ts";
 import type { Plan } from "../config/plan.ts";
 import { taskOf } from "../config/servers.ts";
-import type { Worker } from "../runtime/worker.ts";
+import type { ReadableWorker } from "../runtime/worker.ts";
 import { type Row, SINGLE_QUERIES_MAX, type ServerCounters, readServers, readTable } from "./statistics.ts";
 
 const BUCKETS = Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, index) => `gpc${index}`);
@@ -35,7 +35,7 @@ export class WorkerMeter {
   }
 
   /** Returns the traffic since the last call, or since the worker started. A task can have several samples. */
-  async measure(worker: Worker, plan: Pick<Plan, "backends">): Promise<TrafficSample[]> {
+  async measure(worker: ReadableWorker, plan: Pick<Plan, "backends">): Promise<TrafficSample[]> {
     const atMs = this.#clock.monotonicMs();
     const wereOpen = [...this.#requests].flatMap(([backend, row]) => (row["conn_cur"] === 0 ? [] : backend));
     const recent = ["data.http_req_rate gt 0", "data.conn_cur gt 0", ...wereOpen.map((backend) => `key ${backend}`)];

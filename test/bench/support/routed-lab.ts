@@ -5,7 +5,12 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type Processes, parseProcesses, sendToMaster } from "../../../agent/router/process/master-socket.ts";
+import {
+  MASTER_SOCKET,
+  type Processes,
+  parseProcesses,
+  sendCommand,
+} from "../../../agent/router/process/master-socket.ts";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../../deploy/lab/process.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -38,6 +43,9 @@ export async function internalCa(lab: BenchLab): Promise<string> {
 
 export async function haproxyOf(lab: BenchLab, signal: AbortSignal): Promise<Processes & { readonly current: number }> {
   const directory = join(labNodePaths(lab.lab.name, "m1").runDir, "router");
-  const processes = defined(parseProcesses(await sendToMaster({ directory, line: "show proc" }, signal)), "a master");
+  const processes = defined(
+    parseProcesses(await sendCommand({ directory, socket: MASTER_SOCKET, line: "show proc" }, signal)),
+    "a master",
+  );
   return { ...processes, current: defined(processes.current, "HAProxy has a worker") };
 }

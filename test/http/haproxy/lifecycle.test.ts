@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { oldWorker } from "../../../agent/router/runtime/worker.ts";
 import { endpoint, route, routingTable } from "../../support/routing-table.ts";
 import { untilPasses } from "../../support/until-passes.ts";
 import { fakeTask } from "../support/fake-task.ts";
@@ -61,6 +62,19 @@ test("after a failed reload, the old worker serves on and follows the tasks", as
   await f.serve({ ...table, config: { accessLog: true } }, /cannot reload HAProxy: .*nonsense/);
   assert.equal((await f.http("a.test")).body, "task");
   await f.serve(table);
+});
+
+test("queries to a worker that has exited do not use up the master's connections", async (t) => {
+  const f = await RouterFixture.open(t);
+  await f.serve({ routes: [route("a")] });
+  const { current = 0 } = await f.workers();
+  await f.serve({ routes: [route("a")], config: { accessLog: true } });
+  await untilPasses(async () => assert.deepEqual((await f.workers()).old, []));
+  for (let count = 0; count < 12; count++)
+    await assert.rejects(oldWorker(f.process, current, t.signal).query(["show info", "show stat"]), {
+      code: "Unavailable",
+    });
+  await f.serve({ routes: [route("b")] });
 });
 
 test("HAProxy stops when the router entry goes, also if it was adopted", async (t) => {

@@ -33,7 +33,7 @@ export interface Totals {
 export class RouterFixture {
   readonly process: HaproxyProcess;
   readonly reports: RouterReport[] = [];
-  /** Everything sent to the master socket. */
+  /** Everything sent to the current worker. */
   readonly commands: string[] = [];
   readonly ports: { httpPort: number; httpsPort: number };
   router: Router;
@@ -54,10 +54,10 @@ export class RouterFixture {
   private constructor(runDir: string, ports: RouterFixture["ports"]) {
     this.ports = ports;
     this.process = openHaproxyProcess({ runDir, haproxyPath: haproxyPath(), clock, logger });
-    const master = this.process.master.bind(this.process);
-    this.process.master = (line, signal) => {
+    const worker = this.process.worker.bind(this.process);
+    this.process.worker = (line, signal) => {
       this.commands.push(line);
-      return master(line, signal);
+      return worker(line, signal);
     };
     this.router = this.#openRouter();
   }
