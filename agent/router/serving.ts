@@ -4,6 +4,7 @@ import { abortable } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import { errorsOf } from "./problems.ts";
 import { type Measurement, NOT_MEASURED, Reporter, type Status } from "./reporter.ts";
 import { type Applied, Reconciler } from "./runtime/reconciler.ts";
 import { Worker, oldWorker } from "./runtime/worker.ts";
@@ -14,7 +15,6 @@ import type { RouterOptions, RoutingTable } from "./types.ts";
 const TICK_MS = 1_000;
 /** While tasks drain, updates wait for the next check. Checks slow down as the requests turn out to be long. */
 const DRAIN_POLL_MS = { min: 20, max: 250 };
-const PROBLEMS_MAX = 3;
 const ERROR_LENGTH_MAX = 1_000;
 
 export class Serving {
@@ -27,7 +27,7 @@ export class Serving {
   readonly #running: Promise<unknown>;
   #table: RoutingTable;
   #applied: (Applied & { readonly table: RoutingTable }) | undefined;
-  #status: Status = { appliedSequence: 0, drainingTaskIds: [], error: "", waitingServiceIds: [] };
+  #status: Status = { appliedSequence: 0, drainingTaskIds: [], error: "", routeErrors: [], waitingServiceIds: [] };
   /** Set by `drain`, and resolved after the next attempt to fail the health URL. */
   #drain: PromiseWithResolvers<void> | undefined;
   #isDrainApplied = false;
@@ -128,7 +128,7 @@ export class Serving {
     const status = {
       appliedSequence: applied.isComplete ? table.sequence : this.#status.appliedSequence,
       drainingTaskIds: await drainingTasks(workers, plan, this.#reconciler.withdrawnBackends()),
-      error: [applied.obstacle ?? [], applied.problems].flat().slice(0, PROBLEMS_MAX).join("; "),
+      ...errorsOf(applied, table.routes),
       waitingServiceIds: [...held.keys()].sort(),
     };
     if (!isTick) {
@@ -169,6 +169,9 @@ export class Serving {
   #report(status: Status, measurement: Measurement | undefined): void {
     const error = status.error.slice(0, ERROR_LENGTH_MAX);
     if (error !== "" && error !== this.#status.error) this.#options.logger.warn(error);
+    const known = new Set(this.#status.routeErrors.map(({ message }) => message));
+    for (const message of new Set(status.routeErrors.map((each) => each.message)).difference(known))
+      this.#options.logger.warn(message);
     this.#status = { ...status, error };
     this.#reporter.offer(this.#status, measurement);
   }

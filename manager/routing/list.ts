@@ -6,6 +6,7 @@ import {
   type ListRoutesResponse,
   type RouteEntry,
   RouteStatus,
+  type RouteStatus_Failure,
   type RouterStatus,
 } from "../../proto/gen/routes.ts";
 import { routeName } from "../../proto/model/routes/routes.ts";
@@ -22,6 +23,7 @@ export interface RouterStates {
   statuses(): readonly RouterStatus[];
   /** Returns the routers that are up but do not serve these as they are stored. */
   pendingNodeIds(route: { readonly routeId: string; readonly certificateIds: readonly string[] }): readonly string[];
+  failures(routeId: string): readonly RouteStatus_Failure[];
 }
 
 export interface ListRoutesDeps {
@@ -67,6 +69,7 @@ function routeStatus({ clock, routers, store }: ListRoutesDeps, entry: RouteEntr
     certificates: config?.hosts.map((host) => certificateStatus(view, config, host, clock.now())) ?? [],
     pendingNodeIds: routers?.pendingNodeIds({ routeId: id, certificateIds }) ?? [],
     servingTasks: tasks,
+    failures: routers?.failures(id) ?? [],
   };
 }
 

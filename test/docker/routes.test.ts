@@ -42,6 +42,9 @@ test("updates, rollbacks and deploys keep the settings, and scaling is refused",
   const scaled = await docker("service", "scale", "-d", "shop_web=3");
   assert.notEqual(scaled.code, 0);
   assert.match(scaled.stderr, /shop_web is autoscaled/);
-  assert.equal((await docker("service", "inspect", "-f", "{{.Spec.Mode.Replicated.Replicas}}", "shop_web")).stdout, "2\n");
+  assert.equal(
+    (await docker("service", "inspect", "-f", "{{.Spec.Mode.Replicated.Replicas}}", "shop_web")).stdout,
+    "2\n",
+  );
   await untilStatus(lab, { node: "m1", host: "shop.test" }, "200");
 });

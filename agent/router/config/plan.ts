@@ -4,6 +4,7 @@ import { printCidr } from "../../../proto/base/ip.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
+import type { Problem } from "../problems.ts";
 import type { RoutingTable } from "../types.ts";
 import { type CertificateFile, certificateFile } from "./certificates.ts";
 import { DASHBOARD_BACKEND, dashboardBackend } from "./dashboard.ts";
@@ -22,7 +23,7 @@ export interface Plan {
   readonly maps: Maps;
   /** By path. */
   readonly certificates: ReadonlyMap<string, CertificateFile>;
-  readonly problems: readonly string[];
+  readonly problems: readonly Problem[];
 }
 
 export interface PlanInput {
@@ -55,7 +56,7 @@ const routeOf = perEntry(({ config, id, serviceId }: RouteEntry): Route => {
 });
 
 export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
-  const problems: string[] = [];
+  const problems: Problem[] = [];
   const maps = emptyMaps();
   const backends = new Map<string, Backend>();
   const targets = targetsByRoute(table, problems);
@@ -64,12 +65,15 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
   for (const entry of table.routes.values()) {
     const route = routeOf(entry);
     if (route instanceof UnsafeEntry) {
-      problems.push(`cannot serve a route of service ${entry.serviceName}: ${route.message}`);
+      problems.push({
+        routeIds: [entry.id],
+        message: `cannot serve a route of service ${entry.serviceName}: ${route.message}`,
+      });
       continue;
     }
     const dashboard = entry.dashboard && dashboardBackend(entry.dashboard);
     if (dashboard instanceof UnsafeEntry) {
-      problems.push(`cannot serve the dashboard's route: ${dashboard.message}`);
+      problems.push({ routeIds: [entry.id], message: `cannot serve the dashboard's route: ${dashboard.message}` });
       continue;
     }
     const backend = dashboard === undefined ? backendFor(route.identity) : DASHBOARD_BACKEND;
@@ -136,13 +140,14 @@ function balance(
   return { servers, canaries, share };
 }
 
-function targetsByRoute(table: RoutingTable, problems: string[]): Map<string, Target[]> {
+function targetsByRoute(table: RoutingTable, problems: Problem[]): Map<string, Target[]> {
   const byRoute = new Map<string, Target[]>();
   for (const endpoint of table.endpoints.values()) {
     if (endpoint.http === undefined) continue;
     const targets = targetsOf(endpoint);
     if (targets instanceof UnsafeEntry) {
-      problems.push(`cannot route to task ${endpoint.name}: ${targets.message}`);
+      const routeIds = endpoint.http.targets.map(({ route }) => route);
+      problems.push({ routeIds, message: `cannot route to task ${endpoint.name}: ${targets.message}` });
       continue;
     }
     for (const target of targets) {
@@ -155,20 +160,22 @@ function targetsByRoute(table: RoutingTable, problems: string[]): Map<string, Ta
   return byRoute;
 }
 
-function planCertificates(table: RoutingTable, maps: Maps, problems: string[]): Map<string, CertificateFile> {
+function planCertificates(table: RoutingTable, maps: Maps, problems: Problem[]): Map<string, CertificateFile> {
   const files = new Map<string, CertificateFile>();
   for (const entry of table.certificates.values()) {
+    const { host } = entry;
     if (entry.challengeToken !== "") {
       const result = attempt(() => {
-        const key = `${checked("host", entry.host)}:${checked("token", entry.challengeToken)}`;
+        const key = `${checked("host", host)}:${checked("token", entry.challengeToken)}`;
         return maps.challenges.set(key, checked("challenge response", entry.challengeResponse));
       });
       if (result instanceof UnsafeEntry)
-        problems.push(`cannot serve the challenge for ${entry.host}: ${result.message}`);
+        problems.push({ host, message: `cannot serve the challenge for ${host}: ${result.message}` });
     }
     if (entry.chainPem === "") continue;
     const file = certificateFile(entry);
-    if (file instanceof UnsafeEntry) problems.push(`cannot serve the certificate for ${entry.host}: ${file.message}`);
+    if (file instanceof UnsafeEntry)
+      problems.push({ host, message: `cannot serve the certificate for ${host}: ${file.message}` });
     else files.set(file.path, file);
   }
   return files;

@@ -7,6 +7,7 @@ import { dashboardOf } from "../config/dashboard.ts";
 import { type Plan, planRouting } from "../config/plan.ts";
 import { type Settings, settingsOf } from "../config/settings.ts";
 import { readTable } from "../traffic/statistics.ts";
+import type { Problem } from "../problems.ts";
 import type { RouterOptions, RoutingTable } from "../types.ts";
 import { BackendAssignment } from "./backends.ts";
 import { addCertificate, removeCertificate } from "./certificate-commands.ts";
@@ -38,14 +39,14 @@ export interface Applied {
   /** Why the settings or some routes are not served. Another attempt may succeed. */
   readonly obstacle: string | undefined;
   /** Entries that are not served until they change. */
-  readonly problems: readonly string[];
+  readonly problems: readonly Problem[];
 }
 
 export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #files: ConfigFiles;
   /** HAProxy's reasons for rejecting certificates, by path. */
-  readonly #rejected = new Map<string, string>();
+  readonly #rejected = new Map<string, Problem>();
   #addresses: readonly string[] | undefined;
   #state: WorkerState | undefined;
   #retired: readonly RetiredServer[] = [];
@@ -189,7 +190,10 @@ export class Reconciler {
       const reason = await addCertificate(worker, file);
       if (reason === undefined) state.certificates.add(path);
       else
-        this.#rejected.set(path, `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`);
+        this.#rejected.set(path, {
+          host: file.host,
+          message: `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`,
+        });
     }
     await this.#writeCertificates(plan, state.certificates);
     for (const path of state.certificates) {

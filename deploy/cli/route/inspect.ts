@@ -8,7 +8,7 @@ import { type Json, isoTime } from "../../docker/json/value.ts";
 import type { Context } from "../context.ts";
 import { pretty } from "../format/pretty.ts";
 import { inspectObjects } from "../inspect.ts";
-import { type Routing, type Site, fetchRouting, isReady, ownerName, sourceName, stateName } from "./status.ts";
+import { type Routing, type Site, errorOf, fetchRouting, isReady, ownerName, sourceName, stateName } from "./status.ts";
 
 type Found = Pick<Routing, "routers"> & { readonly site: Site };
 
@@ -52,7 +52,7 @@ function json({ routers, site }: Found): Json {
       NodeID: router.nodeId,
       Hostname: router.hostname,
       State: routerState(router, site),
-      Error: router.error,
+      Error: errorOf(router, site),
     })),
   };
 }
@@ -61,7 +61,7 @@ function prettyRoute({ routers, site }: Found): string {
   const { certificate, name, route, url } = site;
   const isService = route.serviceId !== "";
   const routerLine = (router: RouterStatus): string =>
-    [router.hostname, routerState(router, site), router.down ? "" : router.error].filter(Boolean).join(": ");
+    [router.hostname, routerState(router, site), router.down ? "" : errorOf(router, site)].filter(Boolean).join(": ");
   return pretty([
     ["Route", name],
     ["URL", url],
@@ -83,7 +83,7 @@ function prettyRoute({ routers, site }: Found): string {
 
 function routerState(router: RouterStatus, site: Site): string {
   if (router.down) return "down";
-  if (router.error !== "") return "failed";
+  if (errorOf(router, site) !== "") return "failed";
   if (!isReady(router, site)) return "pending";
   return router.draining ? "draining" : "ready";
 }

@@ -9,6 +9,7 @@ import {
   CERTIFICATE_STATES,
   type Routing,
   type Site,
+  errorOf,
   fetchRouting,
   isReady,
   ownerName,
@@ -48,7 +49,12 @@ export async function listRoutes(
   if (options.quiet === true || options.format !== undefined || sites.length === 0) return;
   const problems = new Set([
     ...(routers.length === 0 ? ["no node is a router"] : []),
-    ...routers.filter(({ error }) => error !== "").map(({ error, hostname }) => `router ${hostname}: ${error}`),
+    ...routers.flatMap((router) =>
+      sites
+        .map((site) => errorOf(router, site))
+        .filter((error) => error !== "")
+        .map((error) => `router ${router.hostname}: ${error}`),
+    ),
     ...sites
       .map(({ certificate }) => certificate)
       .filter((certificate) => certificate.message !== "" && stateName(certificate) !== "none")

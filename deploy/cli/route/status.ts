@@ -47,8 +47,13 @@ export function routingOf(pages: readonly ListRoutesResponse[]): Routing {
   return { sites: sites.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)), routers };
 }
 
-export function isReady({ down, error, nodeId }: RouterStatus, { route }: Site): boolean {
-  return !down && error === "" && !route.pendingNodeIds.includes(nodeId);
+/** Why the router cannot serve this route, or any. Empty if it reports no such error. */
+export function errorOf({ error, nodeId }: RouterStatus, { route }: Site): string {
+  return error === "" ? (route.failures.find((each) => each.nodeId === nodeId)?.message ?? "") : error;
+}
+
+export function isReady(router: RouterStatus, site: Site): boolean {
+  return !router.down && errorOf(router, site) === "" && !site.route.pendingNodeIds.includes(router.nodeId);
 }
 
 export function ownerName({ route }: Site): string {

@@ -5,10 +5,10 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Service } from "../../../proto/gen/objects.ts";
-import { CertificateStatus, CertificateStatus_State as State } from "../../../proto/gen/routes.ts";
+import { CertificateStatus, CertificateStatus_State as State, type RouterStatus } from "../../../proto/gen/routes.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Routing, type Site, fetchRouting, isReady } from "./status.ts";
+import { type Routing, type Site, errorOf, fetchRouting, isReady } from "./status.ts";
 
 const POLL_MS = 250;
 /** How long each kind of obstacle may last. A reported failure can be from before the change, so it gets a little time. */
@@ -56,10 +56,17 @@ export async function untilServed(
 
 /** Waits until the routers use the cluster's router settings. Throws FailedPrecondition with the reason if one cannot. */
 export async function untilSettingsApplied(context: Context, { route }: Site): Promise<void> {
-  // A router serves a route only with the current settings. Certificates do not depend on them.
+  // A router serves a route only with the current settings. The route's own trouble does not depend on them.
   const fetch = async (): Promise<Routing> => {
     const { routers, sites } = await fetchRouting(context, [route.serviceId]);
-    return { routers, sites: sites.map((site) => ({ ...site, certificate: CertificateStatus.create() })) };
+    return {
+      routers,
+      sites: sites.map((site) => ({
+        ...site,
+        route: { ...site.route, failures: [] },
+        certificate: CertificateStatus.create(),
+      })),
+    };
   };
   await poll(context, fetch, true);
 }
@@ -98,15 +105,18 @@ function obstaclesOf({ routers, sites }: Routing): readonly Obstacle[] {
       routers.length === 0 ? "no node is a router: see the constraints in `tsswarm info`" : "every router is down";
     return [{ kind: "failure", text: why }];
   }
-  const late = up.filter((router) => !sites.every((site) => isReady(router, site)));
-  return [
-    ...late.map(({ error, hostname }): Obstacle =>
-      error === ""
-        ? { kind: "router", text: `router ${hostname} has not confirmed the change` }
-        : { kind: "failure", text: `router ${hostname}: ${error}` },
-    ),
-    ...sites.flatMap(certificateObstacle),
-  ];
+  return sites.flatMap((site) => [
+    ...up.flatMap((router) => routerObstacle(router, site)),
+    ...certificateObstacle(site),
+  ]);
+}
+
+function routerObstacle(router: RouterStatus, site: Site): readonly Obstacle[] {
+  if (isReady(router, site)) return [];
+  const error = errorOf(router, site);
+  return error === ""
+    ? [{ kind: "router", text: `router ${router.hostname} has not confirmed the change` }]
+    : [{ kind: "failure", text: `router ${router.hostname}: ${error}` }];
 }
 
 function certificateObstacle({ certificate: { host, message, state } }: Site): readonly Obstacle[] {

@@ -5,7 +5,8 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
+import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
 import { withRetries } from "./retry.ts";
@@ -20,7 +21,7 @@ export interface FollowOptions {
   readonly detach?: boolean;
   /** Images whose lookup failed, so the stack may not be up to date. */
   readonly unchecked?: readonly string[];
-  /** The names of the services whose routes must be served. */
+  /** The names of the services whose routes must be served. By default, they are looked up. */
   readonly routed?: readonly string[];
 }
 
@@ -28,7 +29,7 @@ export interface FollowOptions {
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
   const { deployment, steps } = await showSteps(context, request, options);
   if (options.detach === true) return;
-  const { quiet = false, routed = [], unchecked = [] } = options;
+  const { quiet = false, unchecked = [] } = options;
   const isChange = steps.some(({ action }) => action !== Action.KEEP);
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
@@ -36,6 +37,7 @@ export async function followDeployment(context: Context, request: StackRequest, 
     context.exit(1);
     return;
   }
+  const routed = deployment.isRemoval ? [] : (options.routed ?? (await routedServices(context, deployment.stack)));
   const services = steps.filter(({ kind, name }) => kind === StepKind.SERVICE && routed.includes(name));
   await untilServed(context, { serviceIds: services.map(({ objectId }) => objectId), quiet });
   if (unchecked.length > 0) {
@@ -44,6 +46,15 @@ export async function followDeployment(context: Context, request: StackRequest, 
     warn(context, `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`);
   } else if (!deployment.isRemoval && !quiet)
     print(context, `Stack ${deployment.stack} is ${isChange ? "deployed" : "up to date"}`);
+}
+
+async function routedServices(context: Context, stack: string): Promise<readonly string[]> {
+  const control = await context.control();
+  const filters = [{ key: "label", values: [`${STACK_LABEL}=${stack}`] }];
+  const { services } = await withRetries(context, () =>
+    collectPages(control.listServices({ filters }, { signal: context.signal })),
+  );
+  return services.flatMap(({ service }) => (service?.spec?.routes === undefined ? [] : service.spec.name));
 }
 
 export async function showSteps(

@@ -3,7 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
+import type { RouteStatus_Failure, RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isDraining } from "../../routing/stored-routes.ts";
@@ -32,6 +32,8 @@ interface Reported {
   readonly sequence: number;
   readonly draining: ReadonlySet<string>;
   readonly error: string;
+  /** By route id. */
+  readonly routeErrors: ReadonlyMap<string, string>;
   readonly atMs: number;
 }
 
@@ -51,7 +53,8 @@ export class RouterWatch {
   }
 
   /** Returns false if the node is not a router, as when it has just stopped being one. */
-  take(nodeId: string, { appliedSequence, drainingTaskIds, error }: RouterReport): boolean {
+  take(nodeId: string, report: RouterReport): boolean {
+    const { appliedSequence, drainingTaskIds, error } = report;
     const { catalog, clock, subscriptionOf } = this.#options;
     if (!catalog.isRouter(nodeId)) return false;
     const subscription = subscriptionOf(nodeId);
@@ -60,7 +63,9 @@ export class RouterWatch {
     const isCurrent = appliedSequence === subscription.sequence;
     if (isCurrent || appliedSequence > (this.#current(nodeId)?.sequence ?? 0)) this.#behindSinceMs.delete(nodeId);
     const draining = new Set(drainingTaskIds);
-    this.#reported.set(nodeId, { subscription, sequence: appliedSequence, draining, error, atMs: clock.monotonicMs() });
+    const routeErrors = new Map(report.routeErrors.map(({ message, routeId }) => [routeId, message]));
+    const atMs = clock.monotonicMs();
+    this.#reported.set(nodeId, { subscription, sequence: appliedSequence, draining, error, routeErrors, atMs });
     this.wake();
     return true;
   }
@@ -83,6 +88,13 @@ export class RouterWatch {
 
   pending(keys: readonly EntryKey[]): readonly string[] {
     return this.live().flatMap(({ id }) => (this.#serves(id, keys) ? [] : id));
+  }
+
+  failures(routeId: string): readonly RouteStatus_Failure[] {
+    return this.live().flatMap(({ id }) => {
+      const message = this.#current(id)?.routeErrors.get(routeId);
+      return message === undefined ? [] : { nodeId: id, message };
+    });
   }
 
   statuses(): readonly RouterStatus[] {

@@ -1,7 +1,7 @@
 // The dispatcher's interface to routers for the rest of the leader: their reports, and what they serve.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import type { RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
+import type { RouteStatus_Failure, RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
 import type { RouterStates } from "../../routing/list.ts";
 import type { ReportListener, RouterReports } from "../../routing/reports.ts";
 import type { EntryKey } from "./catalog.ts";
@@ -41,6 +41,10 @@ export class Routers implements RouterReports, RouterStates {
 
   pendingNodeIds({ certificateIds, routeId }: Parameters<RouterStates["pendingNodeIds"]>[0]): readonly string[] {
     return this.#watch().pending([`route/${routeId}`, ...certificateIds.map((id): EntryKey => `certificate/${id}`)]);
+  }
+
+  failures(routeId: string): readonly RouteStatus_Failure[] {
+    return this.#watch().failures(routeId);
   }
 
   #watch(): RouterWatch {

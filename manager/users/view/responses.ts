@@ -16,7 +16,7 @@ import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node } from "./objects.ts";
-import { listedRoutes } from "./routes.ts";
+import { certificateNote, listedRoutes } from "./routes.ts";
 import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
 
@@ -111,7 +111,8 @@ function why(reader: Reader): Mask<Control.WhyResponse> {
       return shown.status.state < TaskState.ASSIGNED ? reason : reasonFor(view, shown, nowMs);
     },
   });
-  return maskOf<Control.WhyResponse>()(["certificates", "scaling"], {
+  return maskOf<Control.WhyResponse>()(["scaling"], {
+    certificates: each(certificateNote),
     tasks: each(whyTask),
     reason: (reason, { tasks }) => {
       const service = view.services.get(tasks[0]?.task?.serviceId ?? "");

@@ -31,10 +31,14 @@ export const autoscalePolicy: Mask<Specs.AutoscalePolicy> = maskOf<Specs.Autosca
   {},
 );
 
+/** A note is a summary, followed by the message that `listedRoutes` masks. */
+export const certificateNote: Mask<string> = (note) => note.replace(/(?<=: ).*/s, withoutCause);
+
 export const listedRoutes: Mask<Routes.ListRoutesResponse> = maskOf<Routes.ListRoutesResponse>()([], {
   routes: each(
     maskOf<Routes.RouteStatus>()(["id", "serviceId", "serviceName", "pendingNodeIds", "servingTasks"], {
       config: routeConfig,
+      failures: each(maskOf<Routes.RouteStatus_Failure>()(["nodeId"], { message: withoutCause })),
       certificates: each(
         maskOf<Routes.CertificateStatus>()(["host", "state", "source", "expiresAtMs"], { message: withoutCause }),
       ),

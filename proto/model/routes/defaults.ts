@@ -1,8 +1,11 @@
-// Defaults for routes and routers.
+// Defaults and limits for routes and routers.
 
 import type { RouteConfig, RouterConfig } from "../../gen/route-specs.ts";
 
 const DRAIN_TIMEOUT_MS = 30_000;
+
+/** The most routes whose errors a router reports one by one. */
+export const ROUTE_ERRORS_MAX = 100;
 
 export function drainTimeoutMs(route: RouteConfig): number {
   return route.drainTimeoutMs ?? DRAIN_TIMEOUT_MS;

@@ -66,7 +66,13 @@ test("a bad certificate affects only its host, also at a start and a reload", as
     good,
   ];
   for (const accessLog of [false, true]) {
-    await f.serve({ routes: [route("a")], certificates, config: { accessLog } }, /mixed\.test.*huge\.test.*weak\.test/);
+    const routes = ["a", "long", "mixed", "huge", "weak"].map((name) => route(name));
+    const { error, routeErrors } = await f.serve({ routes, certificates, config: { accessLog } }, /^cannot serve/);
+    assert.equal(error, "");
+    assert.deepEqual(
+      routeErrors.map(({ message, routeId }) => `${routeId}: ${message.split(":")[0] ?? ""}`),
+      ["mixed", "huge", "weak"].map((name) => `${name}: cannot serve the certificate for ${name}.test`),
+    );
     assert.equal((await f.https("a.test")).fingerprint, fingerprint(good));
     assert.equal((await f.https("long.test")).fingerprint, fingerprint(long));
   }

@@ -72,7 +72,7 @@ export class RouterFixture {
   async serve(content: TableContent, error: RegExp = /^$/): Promise<RouterReport> {
     const sequence = this.update(content);
     const report = await this.untilReport(({ appliedSequence }) => appliedSequence === sequence);
-    assert.match(report.error, error);
+    assert.match([report.error, ...report.routeErrors.map(({ message }) => message)].join(""), error);
     return report;
   }
 

@@ -15,7 +15,11 @@ const QUICK = ["--no-resolve-image", "--stop-signal=SIGKILL", "--update-monitor=
 const WEB = { image: DEMO, stop_signal: "SIGKILL", deploy: { update_config: { monitor: "100ms" } } };
 const ROUTED = {
   ...{ ...WEB, volumes: ["data:/data"] },
-  "x-tsswarm": { routes: "shop.test:80,tls=internal,http=allow", autoscale: { min: 2, max: 3, requests: 100 }, shared_volumes: ["data"] },
+  "x-tsswarm": {
+    routes: "shop.test:80,tls=internal,http=allow",
+    autoscale: { min: 2, max: 3, requests: 100 },
+    shared_volumes: ["data"],
+  },
 };
 
 function deployment(web: object): readonly string[] {
@@ -43,7 +47,17 @@ async function assertRefused(): Promise<void> {
   await current("m2", ...deployment(WEB));
 }
 
-await earlier("m1", "service", "create", "-q", "--name=plain", "--constraint=node.role==worker", "-p=8080:80", ...QUICK, DEMO);
+await earlier(
+  "m1",
+  "service",
+  "create",
+  "-q",
+  "--name=plain",
+  "--constraint=node.role==worker",
+  "-p=8080:80",
+  ...QUICK,
+  DEMO,
+);
 
 test("they are refused while a manager runs 0.2.0, whichever leads", async () => {
   await mixed.upgrade("m2");

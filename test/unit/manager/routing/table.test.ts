@@ -136,6 +136,17 @@ test("entries say when requests are held and when a router is draining", async (
   assert.deepEqual(flags(), [true, true, true]);
 });
 
+test("a router's error about one route is listed with that route alone, until the next report", async () => {
+  const cluster = await RoutingCluster.open([route("a.test"), route("b.test")]);
+  const failures = (): unknown => cluster.list().routes.map((each) => each.failures);
+  const n1 = await cluster.follow("n1");
+  await n1.report({ routeErrors: [{ routeId: cluster.list().routes[1]?.id ?? "", message: "bad key" }] });
+  assert.deepEqual(failures(), [[], [{ nodeId: "n1", message: "bad key" }]]);
+  assert.equal(cluster.list().routers[0]?.error, "");
+  await n1.report();
+  assert.deepEqual(failures(), [[], []]);
+});
+
 test("a router is pending from the write until it reports, and again with a new leader or stream", async () => {
   const cluster = await RoutingCluster.open();
   const pending = (): string | undefined => cluster.list().routes[0]?.pendingNodeIds.join();
@@ -186,6 +197,9 @@ test("listeners get only routers' reports, without what concerns unknown objects
   assert.deepEqual(check({ waitingServiceIds: ["s1", "gone", "s1"] }).waitingServiceIds, ["s1"]);
   assert.equal(check({ error: `a\n${"b".repeat(5_000)}` }).error, `a ${"b".repeat(998)}`);
   assert.throws(() => check({ drainingTaskIds: Array.from({ length: 50_001 }, () => "t1") }), /more than 50000/);
+  const routeErrors = Array.from({ length: 101 }, () => ({ routeId: "r", message: "a\nb" }));
+  assert.equal(check({ routeErrors: routeErrors.slice(1) }).routeErrors[0]?.message, "a b");
+  assert.throws(() => check({ routeErrors }), /more than 100 route errors/);
   const latencyCounts = Array.from({ length: 12 }, () => 1);
   assert.throws(() => check({ traffic: [{ ...TrafficSample.create(), latencyCounts }] }), /latency buckets/);
 });

@@ -1,4 +1,4 @@
-// Lists the certificates and routers that need attention, worst first. Pure.
+// Lists the certificates, routers and routes that need attention, worst first. Pure.
 
 import type { Routing } from "../../../../cli/route/status.ts";
 import type { AttentionItem } from "../../../api/common.ts";
@@ -20,6 +20,9 @@ export function routeProblems({ routers, sites }: Routing): readonly AttentionIt
   const ofRouters = routers
     .filter(({ down, error }) => !down && error !== "")
     .map(({ error, hostname }) => failing(hostname, error));
+  for (const { name, route } of sites)
+    for (const { message } of route.failures.slice(0, 1))
+      ofRouters.push({ ...failing(name, message), label: "Route failing" });
   if (routers.length === 0 && sites.length > 0)
     ofRouters.push({
       ...failing("", "no node is a router: check the cluster's router constraints and the nodes' versions"),

@@ -10,7 +10,7 @@ import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { hostProblem, isWildcard, pathProblem } from "../../../../../proto/model/routes/hosts.ts";
 import { routesOf } from "../../../../../proto/model/routes/routes.ts";
 import { routeOptions } from "../../../../../proto/model/routes/text.ts";
-import { type Routing, type Site, isReady } from "../../../../cli/route/status.ts";
+import { type Routing, type Site, errorOf, isReady } from "../../../../cli/route/status.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CertificateInfo, RouteList, RouteRow, RouterRow } from "../../../api/routes.ts";
@@ -78,7 +78,7 @@ function linkOf({ certificate: { host }, route, url }: Site): string {
 
 function siteStatus(site: Site, routers: readonly RouterStatus[]): Status {
   const ready = routers.filter((router) => isReady(router, site)).length;
-  const hasFailed = routers.some(({ down, error }) => down || error !== "");
+  const hasFailed = routers.some((router) => router.down || errorOf(router, site) !== "");
   if (routers.every(({ down }) => down)) return { tone: "error", label: "No router" };
   if (ready < routers.length)
     return { tone: hasFailed ? "warning" : "busy", label: `On ${ready} of ${routers.length} routers` };

@@ -11,6 +11,7 @@ import { RouteConfig_Tls, RouterConfig } from "../../../../../proto/gen/route-sp
 import {
   type CertificateStatus,
   type ListRoutesResponse,
+  type RouteStatus,
   type RouterStatus,
   CertificateStatus_State as State,
 } from "../../../../../proto/gen/routes.ts";
@@ -19,17 +20,24 @@ import { runCommand } from "../../../../support/run-command.ts";
 
 interface Scene {
   readonly certificate?: Partial<CertificateStatus>;
+  readonly failures?: RouteStatus["failures"];
   readonly pending?: readonly string[];
   readonly routers?: readonly Partial<RouterStatus>[];
 }
 
-function response({ certificate, pending = [], routers = [{}, {}] }: Scene): ListRoutesResponse {
+function response({ certificate, failures = [], pending = [], routers = [{}, {}] }: Scene): ListRoutesResponse {
   const plain = { host: "b.test", state: State.NONE, source: RouteConfig_Tls.NONE, expiresAtMs: 0, message: "" };
   const valid = { ...plain, host: "a.test", state: State.VALID, source: RouteConfig_Tls.ACME, expiresAtMs: 2e12 };
   const route = { id: "r1", serviceId: "s1", serviceName: "shop", config: parseRoute("a.test/api:8080,host=b.test") };
   return {
     routes: [
-      { ...route, certificates: [{ ...valid, ...certificate }, plain], pendingNodeIds: pending, servingTasks: 3 },
+      {
+        ...route,
+        certificates: [{ ...valid, ...certificate }, plain],
+        pendingNodeIds: pending,
+        servingTasks: 3,
+        failures,
+      },
     ],
     routers: routers.map((router, at) => ({
       ...{ nodeId: `n${at}`, hostname: `host${at}`, error: "", down: false, draining: false },
@@ -83,6 +91,15 @@ test("route ls has a row for each host, and warns about what is wrong", async ()
   });
 });
 
+test("a router's error about a route is shown with the route", async () => {
+  const control = scripted({ failures: [{ nodeId: "n1", message: "bad key" }] });
+  const { err, out } = await runCommand(["route", "ls"], { control });
+  assert.match(out, /1\/2/);
+  assert.equal(err, "WARNING: router host1: bad key\n");
+  const inspected = await runCommand(["route", "inspect", "--pretty", "a.test/api"], { control });
+  assert.match(inspected.out, /host0: ready\n - host1: failed: bad key/);
+});
+
 test("an older daemon is named as the reason", async () => {
   const control = scripted(new SwarmError("FailedPrecondition", "the daemon does not know this call"));
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
@@ -105,6 +122,7 @@ test("the wait outlasts an election and a pending certificate, and skips routers
 test("the wait fails with the reason", async () => {
   for (const [scene, reason] of [
     [{ routers: [{}, { error: "port 80 is in use" }] }, /router host1: port 80 is in use$/],
+    [{ failures: [{ nodeId: "n0", message: "bad key" }] }, /:\n  router host0: bad key$/],
     [{ pending: ["n0"] }, /router host0 has not confirmed/],
     [{ routers: [] }, /no node is a router/],
     [{ routers: [{ down: true }] }, /every router is down/],

@@ -4,9 +4,10 @@
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Alert, Webhook } from "../../../../../proto/gen/alerts.ts";
-import { Issuer, Issuer_Kind } from "../../../../../proto/gen/certificates.ts";
-import { Attachment, NodeDescription, RegistryCredential } from "../../../../../proto/gen/objects.ts";
+import { Certificate, Issuer, Issuer_Kind } from "../../../../../proto/gen/certificates.ts";
+import { Attachment, NodeDescription, RegistryCredential, Service } from "../../../../../proto/gen/objects.ts";
 import { RedisSetting } from "../../../../../proto/gen/redis.ts";
+import { AcmeConfig, RouteConfig_Tls } from "../../../../../proto/gen/route-specs.ts";
 import { Mount_Type, ServiceSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { logFields } from "../../../../../proto/model/task/log-driver.ts";
@@ -111,6 +112,7 @@ export async function markedCluster(): Promise<MarkedCluster> {
   const earlierMs = clock.now() - 1_000;
   await deploy(2);
   await failNewTask(cluster);
+  await markRoute(cluster);
   await cluster.live(60_000);
   return { cluster, control, redis, as, earlierMs };
 }
@@ -136,6 +138,25 @@ function markCluster({ store }: FastCluster): Promise<void> {
     tx.registryCredentials.create(KINDS.registryCredential.normalize(login));
     const attachment = Attachment.create({ id: "t", nodeId: "n1", names: list("LEAK_attached") });
     tx.attachments.create(KINDS.attachment.normalize(attachment));
+  });
+}
+
+/** Not even an admin may see the keys. */
+function markRoute({ store }: FastCluster): Promise<void> {
+  return store.update((tx) => {
+    const acme = AcmeConfig.create({ agreeTos: true, directoryUrl: "https://ca.test/LEAK_directory" });
+    for (const each of tx.clusters.all()) tx.clusters.update({ ...each, spec: { ...each.spec, acme } });
+    const mode = { $case: "replicated", value: { replicas: 0 } } as const;
+    const spec = { name: "site", mode, routes: { routes: list({ hosts: list("site.test"), port: 80 }) } };
+    tx.services.create(KINDS.service.normalize(Service.create({ id: "site", spec })));
+    const certificate = Certificate.create({
+      ...{ id: "c", host: "site.test", source: RouteConfig_Tls.ACME, keyPem: "LEAK_certificate_key" },
+      order: { keyPem: "LEAK_order_key" },
+      failure: { message: "the CA refused the order: LEAK_refusal" },
+    });
+    tx.certificates.create(KINDS.certificate.normalize(certificate));
+    for (const kind of [Issuer_Kind.ACME, Issuer_Kind.BINDING])
+      tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: `i${kind}`, kind, key: "LEAK_account_key" })));
   });
 }
 

@@ -49,7 +49,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   watchDeployment: [{ stack: "shop", requestId: "" }],
   listTasks: [ALL],
   getTask: [{ ref: failed.id }],
-  why: [WEB, { ref: failed.id }],
+  why: [WEB, { ref: failed.id }, { ref: "site" }],
   stats: [{ range: { sinceMs: 0, untilMs: 60_000, stepMs: 60_000 }, serviceRefs: [], nodeRefs: [] }],
   listFiles: [FileKind.SECRET, FileKind.CONFIG].map((kind) => ({ ...ALL, kind, withData: true })),
   getFile: [{ kind: FileKind.CONFIG, ref: "shop_settings" }],
@@ -129,7 +129,7 @@ const OF_STACK = ["args", "check", "command", "config", "env", "form", "health",
 const OF_CLUSTER = [
   ...["alert", "attached", "default_log", "exec", "image_label", "local_image", "local_network", "local_volume"],
   ...["login", "manager_token", "mirror", "proxy", "redis", "redis_error", "registry", "standalone", "webhook"],
-  "worker_token",
+  ...["worker_token", "directory", "refusal"],
 ];
 
 for (const role of ["viewer", "other"] as const)

@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ListRoutesResponse } from "../../../../../proto/gen/routes.ts";
 import type { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
+import { runCommand } from "../../../../support/run-command.ts";
 import { RouteCluster, certificateFor } from "../../../../support/route-cluster.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 
@@ -87,4 +89,24 @@ test("a certificate is a secret of the stack, and changes together with the host
   assert.equal(failed.state, ROLLED_BACK, failed.reason);
   assert.deepEqual(cluster.routes("shop_a"), ["x.test:80,cert=shop_site"]);
   assert.equal((await cluster.deploy(stack(moved, y))).state, COMPLETE);
+});
+
+test("stack wait waits for the stack's routes, and asks for none if it has none", async () => {
+  const cluster = new RouteCluster();
+  const asked: (readonly string[])[] = [];
+  const control = {
+    ...cluster.client,
+    async *listRoutes({ serviceIds }: { readonly serviceIds: readonly string[] }) {
+      const pendingNodeIds = asked.push(serviceIds) === 1 ? ["n1"] : [];
+      const route = { serviceId: "s", serviceName: "shop_a", certificates: [{ host: "a.test" }], pendingNodeIds };
+      yield await Promise.resolve(ListRoutesResponse.create({ routes: [route], routers: [{ nodeId: "n1" }] }));
+    },
+  };
+  const wait = async (): Promise<string> => (await runCommand(["stack", "wait", "shop"], { control })).out;
+  await cluster.deploy(stack({ b: routed() }));
+  assert.match(await wait(), /Stack shop is deployed\n$/);
+  await cluster.deploy(stack({ a: routed("a.test:80"), b: routed() }));
+  assert.match(await wait(), /Service shop_a is served at http:\/\/a\.test\nStack shop is deployed\n$/);
+  const { id } = cluster.service("shop_a");
+  assert.deepEqual(asked, [[id], [id]]);
 });
