@@ -170,8 +170,8 @@ export class Serving {
     const error = status.error.slice(0, ERROR_LENGTH_MAX);
     if (error !== "" && error !== this.#status.error) this.#options.logger.warn(error);
     const known = new Set(this.#status.routeErrors.map(({ message }) => message));
-    for (const message of new Set(status.routeErrors.map((each) => each.message)).difference(known))
-      this.#options.logger.warn(message);
+    for (const message of new Set(status.routeErrors.map((each) => each.message)))
+      if (!known.has(message)) this.#options.logger.warn(message);
     this.#status = { ...status, error };
     this.#reporter.offer(this.#status, measurement);
   }

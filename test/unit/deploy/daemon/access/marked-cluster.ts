@@ -17,6 +17,7 @@ import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
+import { currentSettings } from "../../../../../manager/certificates/origin.ts";
 import type { ClusterControl } from "../../../../../manager/control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../../../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../../../manager/events/authors.ts";
@@ -149,14 +150,17 @@ function markRoute({ store }: FastCluster): Promise<void> {
     const mode = { $case: "replicated", value: { replicas: 0 } } as const;
     const spec = { name: "site", mode, routes: { routes: list({ hosts: list("site.test"), port: 80 }) } };
     tx.services.create(KINDS.service.normalize(Service.create({ id: "site", spec })));
+    for (const kind of [Issuer_Kind.ACME, Issuer_Kind.BINDING])
+      tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: `i${kind}`, kind, key: "LEAK_account_key" })));
     const certificate = Certificate.create({
       ...{ id: "c", host: "site.test", source: RouteConfig_Tls.ACME, keyPem: "LEAK_certificate_key" },
       order: { keyPem: "LEAK_order_key" },
-      failure: { message: "the CA refused the order: LEAK_refusal" },
+      failure: {
+        message: "the CA refused the order: LEAK_refusal",
+        settings: currentSettings(tx, RouteConfig_Tls.ACME),
+      },
     });
     tx.certificates.create(KINDS.certificate.normalize(certificate));
-    for (const kind of [Issuer_Kind.ACME, Issuer_Kind.BINDING])
-      tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: `i${kind}`, kind, key: "LEAK_account_key" })));
   });
 }
 

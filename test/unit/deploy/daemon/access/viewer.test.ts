@@ -146,6 +146,7 @@ test("an admin gets every marker, and a task's error wherever it is quoted", asy
   assert.deepEqual([...found.keys()].sort(), [...OF_STACK, ...OF_CLUSTER].sort());
   for (const name of ["getService", "watchDeployment", "why", "watch", "readPast", "GET /events", "GET /tasks"])
     assert.ok(found.get("health")?.includes(name), name);
+  for (const name of ["why", "listRoutes"]) assert.ok(found.get("refusal")?.includes(name), name);
   for (const name of ["listRevisions", "getNetwork", "diffPast"]) assert.ok(found.get("env")?.includes(name), name);
 });
 

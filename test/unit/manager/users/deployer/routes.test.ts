@@ -73,3 +73,27 @@ test("a certificate needs a usable secret, and replacing it needs the routes tha
     /used by route b\.test of service bank_web: it belongs to stack bank/,
   );
 });
+
+test("a rollback, a deploy or an omitted policy does not get an autoscaling maximum past the limit", async () => {
+  const bench = await Bench.open();
+  const scaled = (max: number): NormalizedServiceSpec => service({}, {}, { autoscale: { min: 1, max, nanoCpus: 1e9 } });
+  await bench.createAsAdmin(scaled(9));
+  bench.limit({ replicas: 4 });
+  await bench.update(scaled(4));
+  await assertDenied(bench.update(service(), { rollbackTo: 0 }), /would total 9/);
+  await assertDenied(bench.submit(shop(web("x-tsswarm: {autoscale: {min: 1, max: 5, cpu: 1}}")).spec), /would total 5/);
+  await bench.update(service({ image: "web:2" }));
+  await assertDenied(bench.create(service({}, {}, { name: "shop_more" })), /would total 5/);
+});
+
+test("a deployer with a path of a host cannot take or change another stack's route on it", async () => {
+  const bench = await Bench.open();
+  await bench.createAsAdmin(routed("a.test/shop:80,tls=internal", { name: "bank_web", labels: BANK }));
+  bench.allow("host=a.test/shop");
+  await assert.rejects(bench.create(routed("a.test/shop:80")), /already in use by service bank_web/);
+  await assert.rejects(
+    bench.submit(shop(web("x-tsswarm: {routes: 'a.test/shop:80'}")).spec),
+    /already in use by service bank_web/,
+  );
+  await assertDenied(bench.create(routed("a.test/shop/x:80,tls=internal")), /choosing the certificate of a\.test/);
+});
