@@ -46,9 +46,12 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const kept = checkedScaling(withKeptSettings(checkedSpec(request), before?.spec), before?.spec);
+  const kept = withKeptSettings(checkedSpec(request), before?.spec);
   const requested = withFileVersions(view, kept, before?.spec);
-  const mounted = withEffectiveMounts(requested, { before: before?.spec, store: deps.store });
+  const mounted = checkedScaling(
+    withEffectiveMounts(requested, { before: before?.spec, store: deps.store }),
+    before?.spec,
+  );
   const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(

@@ -55,8 +55,12 @@ function withSharing(mount: Mount, before: NormalizedServiceSpec | undefined): M
   return { ...mount, volumeShared: isShared ? true : undefined };
 }
 
-/** A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. */
+/**
+ * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. Older clients cannot
+ * list them, and are recognized by the absent autoscaling policy.
+ */
 export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  if (spec.autoscale === undefined) return spec;
   const explicit = (mount: Mount): Mount =>
     mount.type === Mount_Type.VOLUME ? { ...mount, volumeShared: isShareable(mount) } : mount;
   return withMounts(spec, spec.task.container.mounts.map(explicit));

@@ -39,14 +39,11 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const before = liveServiceNamed(view, requested.spec.name);
   const kept = withKeptSettings(withExplicitSharing(labelled(requested.spec, stack)), before?.spec);
   validateServiceSpec(kept);
-  const meant = checkedScaling(kept, before?.spec);
+  const meant = checkedScaling(withEffectiveMounts(kept, { before: before?.spec, store }), before?.spec);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const pinned = withEffectiveDigest(withEffectiveMounts(meant, { before: before?.spec, store }), {
-    before: before?.spec,
-    isResolved: true,
-  });
+  const pinned = withEffectiveDigest(meant, { before: before?.spec, isResolved: true });
   const spec = before === undefined ? pinned : withoutCosmeticChanges(withSameImage(pinned, before), before);
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };

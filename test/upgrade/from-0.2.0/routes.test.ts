@@ -93,6 +93,7 @@ test("the 0.2.0 CLI keeps the settings that it does not know, and reads the new 
   const before = await routeSettings(lab, "shop_web");
   for (const words of [
     ["service", "update", "-d", "--label-add=b=1", "shop_web"],
+    ["service", "update", "--plan", "--label-add=b=2", "shop_web"],
     ["service", "rollback", "-d", "shop_web"],
     ["swarm", "update", "--task-history-limit=3"],
     deployment({ ...WEB, volumes: ["data:/data"], labels: { a: "2" } }),

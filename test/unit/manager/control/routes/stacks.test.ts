@@ -110,3 +110,23 @@ test("stack wait waits for the stack's routes, and asks for none if it has none"
   const { id } = cluster.service("shop_a");
   assert.deepEqual(asked, [[id], [id]]);
 });
+
+test("an older client's deploy keeps the routes, the autoscaling and the shared volumes", async () => {
+  const file = (extension: object): StackSpec => {
+    const services = { a: { image: "web:1", volumes: ["data:/data"], "x-tsswarm": extension } };
+    return shop({ "compose.yml": JSON.stringify({ services, volumes: { data: {} } }) }).spec;
+  };
+  const cluster = new RouteCluster();
+  await cluster.deploy(file({ routes: "a.test:80", autoscale: { min: 1, max: 3, cpu: 1 }, shared_volumes: ["data"] }));
+  const before = cluster.service("shop_a").spec;
+  const plain = file({});
+  const services = plain.services.map((each) => ({
+    ...each,
+    spec: each.spec && { ...each.spec, routes: undefined, autoscale: undefined },
+  }));
+  await cluster.deploy({ ...plain, services });
+  assert.deepEqual(cluster.service("shop_a").spec, before);
+  await cluster.deploy(plain);
+  const { autoscale, routes, task } = cluster.service("shop_a").spec;
+  assert.deepEqual([autoscale, routes, task.container.mounts[0]?.volumeShared], [undefined, undefined, undefined]);
+});
