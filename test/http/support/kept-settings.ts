@@ -10,10 +10,10 @@ export const SWARM_SETTINGS: readonly string[] = ["--router-access-log", "--acme
 
 /** Reads the service's routes, scaling policy and shared volumes, and the cluster's router and ACME settings. */
 export async function routeSettings(lab: TestLab, name: string): Promise<object> {
-  const { service } = await lab.control.getService({ ref: name }, { signal: bound() });
-  const { cluster } = await lab.control.getCluster({}, { signal: bound() });
-  const { autoscale, routes, task } = defined(service?.spec, "the service's spec");
-  const { acme, router } = defined(cluster?.spec, "the cluster's spec");
+  const service = await lab.control.getService({ ref: name }, { signal: bound() });
+  const cluster = await lab.control.getCluster({}, { signal: bound() });
+  const { autoscale, routes, task } = defined(service.spec, "the service's spec");
+  const { acme, router } = defined(cluster.spec, "the cluster's spec");
   const shared = task?.container?.mounts.find(({ volumeShared }) => volumeShared === true)?.source;
   const settings = { routes, autoscale, shared, router, acme };
   for (const [key, value] of Object.entries(settings)) assert.notEqual(value, undefined, `${key} is missing`);

@@ -28,7 +28,7 @@ function deployment(web: object): readonly string[] {
   return ["stack", "deploy", "-q", "--resolve-image=never", "-c", path, "shop"];
 }
 
-async function assertRefused(): Promise<void> {
+async function assertRefused(leader: string): Promise<void> {
   for (const words of [
     ["service", "create", "-d", "--name=new", "--route=new.test:80", ...QUICK, DEMO],
     ["service", "update", "-d", "--route-add=new.test:80", "plain"],
@@ -42,7 +42,7 @@ async function assertRefused(): Promise<void> {
   }
   const canary = await lab.tsswarm("m2", ["service", "update", "-d", "--canary-traffic=5%", "--env-add=A=1", "plain"]);
   assert.notEqual(canary.code, 0);
-  assert.match(canary.stderr, /--canary-traffic/);
+  assert.match(canary.stderr, leader === "m1" ? /--canary-traffic.*0\.2\.0/s : /first add it with --route-add/);
   // The empty settings that remove them are accepted.
   await current("m2", ...deployment(WEB));
 }
@@ -63,7 +63,7 @@ test("they are refused while a manager runs 0.2.0, whichever leads", async () =>
   await mixed.upgrade("m2");
   for (const leader of ["m1", "m2"]) {
     await mixed.lead(leader);
-    await assertRefused();
+    await assertRefused(leader);
   }
 });
 
