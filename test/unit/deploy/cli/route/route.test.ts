@@ -122,7 +122,7 @@ test("the wait outlasts an election and a pending certificate, and skips routers
 test("the wait fails with the reason", async () => {
   for (const [scene, reason] of [
     [{ routers: [{}, { error: "port 80 is in use" }] }, /router host1: port 80 is in use$/],
-    [{ failures: [{ nodeId: "n0", message: "bad key" }] }, /:\n  router host0: bad key$/],
+    [{ failures: [{ nodeId: "n0", message: "bad key" }] }, /:\n {2}router host0: bad key$/],
     [{ pending: ["n0"] }, /router host0 has not confirmed/],
     [{ routers: [] }, /no node is a router/],
     [{ routers: [{ down: true }] }, /every router is down/],
