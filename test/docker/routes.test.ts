@@ -33,6 +33,8 @@ test("updates, rollbacks and deploys keep the settings, and scaling is refused",
     ["service", "update", "-d", "--env-add=A=1", "shop_web"],
     ["service", "rollback", "-d", "shop_web"],
     ["swarm", "update", "--task-history-limit=3"],
+    // The second deploy changes nothing.
+    DEPLOY,
     DEPLOY,
   ]) {
     const { code, stderr } = await docker(...words);

@@ -8,6 +8,7 @@ import { Service } from "../../../../proto/gen/objects.ts";
 import { registryOfImage } from "../../../../proto/model/image/reference.ts";
 import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/model/objects.ts";
 import { randomName } from "../../../../proto/model/random-name.ts";
+import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
 import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
@@ -86,7 +87,10 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
   const changed = changedSpec({ stored, requested: withKnownSeccomp(requested, { stored, version: request.version }) });
-  const ordered = withRequestedOrders(changed, requested);
+  // `docker stack deploy` omits the count if its file does. The default of 1 would be a request to scale.
+  const isCountOmitted = !body.object("Mode").object("Replicated").has("Replicas");
+  const counted = isCountOmitted ? withScaledCount(changed, stored) : changed;
+  const ordered = withRequestedOrders(counted, requested);
   const { spec, warnings: ofImage } = await withImagePinned(ordered, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
   const offered = await offerRequestCredentials(spec, request, backend);
