@@ -4,18 +4,20 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isCanaryInPlace } from "../../proto/model/routes/canary-tasks.ts";
 import { isCanaryTask, pendingCanary } from "../../proto/model/routes/canary.ts";
+import { mayBeDraining } from "../../proto/model/routes/drain.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
-import { UPDATE_CAUSE, isRollback } from "../../proto/model/service/update-plan.ts";
+import { UPDATE_CAUSE, isRollback, isUpdateHeld, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { staticNetworks } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
 import { isAbandoned, mayHaveStaleCanaries, slotGroups } from "./canary/slots.ts";
 import { versionForNewSlot } from "./update/held-back.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
-import { type Slot, isFilled, slotsOf } from "./slots.ts";
+import { type Slot, isFilled, isTerminatedOrLost, slotsOf } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -73,12 +75,10 @@ export class ReplicatedPass implements Pass {
     { now, limit }: Run,
   ): StepResult {
     const { taken } = gap;
-    const version = gap.isCanary ? { cause: UPDATE_CAUSE } : { like: versionForNewSlot(tx, gap.service) };
+    const isOfUpdate = gap.isCanary || (taken.size === 0 && isOnTrial(gap.service));
+    const version = isOfUpdate ? { cause: UPDATE_CAUSE } : { like: versionForNewSlot(tx, gap.service) };
     const options = { now, delayMs: 0, restarts: NO_RESTARTS, ...version };
-    let slot = 0;
-    for (let made = 0; made < gap.missing; made += 1) {
-      do slot += 1;
-      while (taken.has(slot));
+    for (const slot of freeSlots(tx, gap).take(gap.missing)) {
       const task = newTask(tx, gap.service, { ...options, id: this.#newId(), slot });
       if (!tx.fits(limit, [task])) return "full";
       tx.tasks.create(task);
@@ -86,6 +86,33 @@ export class ReplicatedPass implements Pass {
     }
     return taken.size;
   }
+}
+
+/** Whether the first tasks of a service that was stopped while idle belong to an update, which then monitors them. */
+function isOnTrial({ spec, updateStatus: status }: NormalizedService): boolean {
+  return spec.autoscale !== undefined && isUpdateInProgress(status) && !isUpdateHeld(status);
+}
+
+/**
+ * Yields the unused slot numbers, lowest first. A new task waits for its slot's previous one, which may drain requests
+ * for long, so an autoscaled service takes such slots last, unless a slot has its own data or address.
+ */
+function* freeSlots(
+  tx: ReadTx,
+  { service, taken }: { readonly service: NormalizedService; readonly taken: ReadonlySet<number> },
+): Generator<number> {
+  const { id: serviceId, spec } = service;
+  const isTied = exclusiveMounts(spec).length > 0 || staticNetworks({ slot: 1, spec: spec.task }).length > 0;
+  const max = isTied ? 0 : (spec.autoscale?.max ?? 0);
+  const isDraining = (task: NormalizedTask): boolean => mayBeDraining(task) && !isTerminatedOrLost(tx, task);
+  const draining: number[] = [];
+  for (let slot = 1; slot <= max; slot += 1) {
+    if (taken.has(slot)) continue;
+    if (tx.tasks.bySlot({ serviceId, slot, nodeId: "" }).some(isDraining)) draining.push(slot);
+    else yield slot;
+  }
+  yield* draining;
+  for (let slot = max + 1; ; slot += 1) if (!taken.has(slot)) yield slot;
 }
 
 /** A status update changes the number of filled slots only if the task exited. */

@@ -9,6 +9,7 @@ import { canaryShare, isCanaryTask } from "../../proto/model/routes/canary.ts";
 import type { NormalizedCertificate } from "../../proto/model/routes/certificates.ts";
 import { routerPorts } from "../../proto/model/routes/defaults.ts";
 import { listenersOf } from "../../proto/model/routes/targets.ts";
+import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { liveRoutes, routeId } from "./stored-routes.ts";
 
@@ -31,7 +32,7 @@ export function routeEntries(service: NormalizedService): readonly RouteEntry[] 
     serviceName: service.spec.name,
     config,
     canaryShare: canaryShare(service),
-    holdsRequests: service.spec.autoscale?.min === 0,
+    holdsRequests: service.spec.autoscale?.min === 0 || isUpdateInProgress(service.updateStatus),
   }));
 }
 

@@ -85,3 +85,14 @@ test("a service without a route scales on CPU", async () => {
   await rm(`${lab.scratch}/busy`);
   await lab.untilRunning("work", 1);
 });
+
+test("a broken version of a stopped service fails the command and is rolled back", async () => {
+  const flags = ["--route=trial.test:80", "--autoscale=min=0,max=1,idle=1s", "--update-failure-action=rollback"];
+  await lab.run("service", "create", "--name=trial", ...flags, "--update-monitor=1s", "--rollback-monitor=1ms", DEMO);
+  await lab.untilRunning("trial", 0);
+  const { code, stderr } = await lab.tsswarm("m1", ["service", "update", "--entrypoint=/missing", "trial"]);
+  assert.equal(code, 1);
+  assert.match(stderr, /service rolled back/);
+  assert.equal((await curl("w1", "trial.test", "/")).code, 0);
+  await lab.remove("trial");
+});

@@ -47,6 +47,18 @@ test("an update, a scale-down and a removal wait for a slow request", async () =
   await lab.remove("updated", "scaled");
 });
 
+test("a stop-first update of a single replica holds requests instead of failing them", async () => {
+  const flags = ["--route=single.test:80", "--health-cmd=sleep 1", "--health-interval=100ms", "--update-monitor=1ms"];
+  await lab.run("service", "create", "--name=single", ...flags, DEMO);
+  const update = { isDone: false };
+  const updated = lab.run("service", "update", "--force", "single").finally(() => (update.isDone = true));
+  const statuses = new Set<string>();
+  while (!update.isDone) statuses.add(await statusOf(lab, { node: "m2", host: "single.test" }));
+  await updated;
+  assert.deepEqual([...statuses], ["200"]);
+  await lab.remove("single");
+});
+
 test("removing the last route waits too", async () => {
   assert.equal(await statusAcross({ name: "last", stop: () => lab.run("service", "rm", "last") }), "200");
 });

@@ -2,6 +2,7 @@
 
 import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../proto/model/service/move-plan.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { mayBeDraining } from "../../../proto/model/routes/drain.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { volumeErrorOf } from "../../../proto/model/volume/wait.ts";
@@ -19,6 +20,8 @@ export interface DrainView {
   readonly blocked: readonly string[];
   /** Whether tasks remain and none can move without an operator's help. */
   readonly isStuck: boolean;
+  /** The services of the tasks that are stopping and may still be finishing their requests. */
+  readonly drainingServiceIds: readonly string[];
   /** Changes whenever one of these tasks makes progress. */
   readonly progress: string;
 }
@@ -57,6 +60,7 @@ export function drainView(
     isStuck:
       moves.length > 0 &&
       moves.every((move) => isStuckMove(move) || (waitsForOthers(move) && stuckServices.has(move.task.serviceId))),
+    drainingServiceIds: [...new Set(moves.flatMap(({ task }) => (mayBeDraining(task) ? task.serviceId : [])))],
     progress: moves
       .flatMap(({ successor, task }) => [
         task.id,

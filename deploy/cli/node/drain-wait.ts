@@ -1,14 +1,15 @@
 // `node drain --wait`: watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action, type WatchMessage } from "../../../proto/gen/control.ts";
-import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
+import { drainLimitMs } from "../../../proto/model/routes/drain.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { type Context, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
 import { type DrainView, drainView } from "./drain-view.ts";
 
-/** The wait fails if no task makes progress for this long. */
+/** The wait fails if no task makes progress for this long, plus the time for which a stopping task may drain. */
 const STALLED_MS = 60_000;
 /**
  * The shorter limit that applies when every task reports an obstacle. It allows for resources that a stopping task
@@ -36,7 +37,7 @@ export async function untilDrained(
   const changes = control.watch({ kinds: ["task"], serviceId: "", includePresent: true }, { signal });
   const messages = changes[Symbol.asyncIterator]();
   let next = messages.next();
-  let last: { readonly progress: string; readonly atMs: number } | undefined;
+  let last: { readonly progress: string; readonly atMs: number; drainMs?: number } | undefined;
   let most = 0;
   let hasAll = false;
   try {
@@ -64,13 +65,29 @@ export async function untilDrained(
         warn(context, forcedText(view));
         return;
       }
-      if (quietMs >= (view.isStuck ? STUCK_MS : STALLED_MS)) throw failure(view, [...names.values()]);
+      if (quietMs < (view.isStuck ? STUCK_MS : STALLED_MS)) continue;
+      last.drainMs ??= await longestDrainMs(context, view.drainingServiceIds);
+      if (view.isStuck || quietMs >= STALLED_MS + last.drainMs) throw failure(view, [...names.values()]);
     }
   } finally {
     watching.abort(new SwarmError("Cancelled", "the drain wait has ended"));
     void next.catch(() => undefined);
     screen.end();
   }
+}
+
+/** A service that is gone has the default limit. */
+async function longestDrainMs(context: Context, serviceIds: readonly string[]): Promise<number> {
+  const control = await context.control();
+  let longestMs = 0;
+  for (const ref of serviceIds) {
+    const service = await control.getService({ ref }, { signal: context.signal }).catch((error: unknown) => {
+      if (!isSwarmError(error, "NotFound")) throw error;
+      return undefined;
+    });
+    longestMs = Math.max(longestMs, drainLimitMs(service && normalizeService(service)));
+  }
+  return longestMs;
 }
 
 /**

@@ -1,10 +1,12 @@
 // How requests that change a service coexist with the autoscaler, which writes the same object.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withReplicaCount, withScaledCount, FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { withUpdateStarted } from "../../orchestrator/update/status.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkVersion } from "../versions.ts";
@@ -21,6 +23,16 @@ export function checkedScaling(
 /** A service that is stopped while idle starts one task of a new version, so that the user sees whether it runs. */
 export function withTrialTask(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   return spec.autoscale !== undefined && replicasOf(spec) === 0 ? withReplicaCount(spec, 1) : spec;
+}
+
+/** A stopped service has no outdated task that would start an update, so the update that monitors it starts here. */
+export function trialStatus(
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+  atMs: number,
+): UpdateStatus | undefined {
+  if (spec.autoscale === undefined || replicasOf(service.spec) !== 0) return undefined;
+  return withUpdateStarted({ ...service, updateStatus: undefined }, atMs).updateStatus;
 }
 
 /**

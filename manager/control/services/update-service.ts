@@ -33,7 +33,7 @@ import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
-import { checkAgainstAutoscaler, checkedScaling, withTrialTask } from "./autoscale.ts";
+import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 
 const CANARY_MAX = 100_000;
@@ -211,7 +211,7 @@ function changedService(
       ? rollbackStatus(service, spec, tx.atMs)
       : sameTasks
         ? statusWithoutRestart(service, spec)
-        : canaryStatus(canary),
+        : (canaryStatus(canary) ?? trialStatus(service, spec, tx.atMs)),
   };
 }
 

@@ -12,6 +12,8 @@ import {
 } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { routedDrainMs } from "../../../proto/model/routes/drain.ts";
+import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { Action, CANCELLED_BY, DeploymentState, IS_REMOVING, hasEnded } from "../../../proto/model/service/stack.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
@@ -145,8 +147,11 @@ function defaultTimeoutMs({ steps, view }: Draft): number {
     const startMs = healthcheck?.startPeriodMs ?? 0;
     if (step.action === Action.CREATE) return startMs;
     const { parallelism, delayMs } = updatePlanOf(spec.update);
-    const batches = Math.max(1, Math.ceil((replicasOf(spec) ?? view.nodes.count()) / parallelism));
-    return batches * (stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
+    const current = view.services.get(step.objectId);
+    const replicas = replicasOf(withScaledCount(spec, current?.spec));
+    const batches = Math.max(1, Math.ceil((replicas ?? view.nodes.count()) / parallelism));
+    const drainMs = current === undefined ? 0 : routedDrainMs({ spec, previousSpec: current.spec });
+    return batches * (drainMs + stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
   });
   return Math.min(
     TIMEOUT_MAX_MS,

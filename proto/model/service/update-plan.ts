@@ -5,6 +5,7 @@ import { type UpdateStatus, UpdateStatus_State } from "../../gen/objects.ts";
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../../gen/specs.ts";
 import { DEFAULTS } from "../defaults.ts";
 import type { NormalizedService } from "../objects.ts";
+import { routedDrainMs } from "../routes/drain.ts";
 
 /** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
@@ -114,7 +115,14 @@ export function updatePlanOf(config: UpdateConfig): UpdatePlan {
   };
 }
 
-/** The rollback settings during a rollback, otherwise the update settings. */
-export function currentPlan({ spec, updateStatus }: NormalizedService): UpdatePlan {
-  return updatePlanOf(isRollback(updateStatus) ? spec.rollback : spec.update);
+/**
+ * The rollback settings during a rollback, otherwise the update settings. The default progress deadline excludes the time
+ * for which a new task may wait for the old one's requests.
+ */
+export function currentPlan(service: NormalizedService): UpdatePlan {
+  const { spec, updateStatus } = service;
+  const config = isRollback(updateStatus) ? spec.rollback : spec.update;
+  const plan = updatePlanOf(config);
+  if (config.progressDeadlineMs !== undefined) return plan;
+  return { ...plan, progressDeadlineMs: plan.progressDeadlineMs + routedDrainMs(service) };
 }

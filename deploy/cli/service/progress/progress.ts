@@ -11,6 +11,7 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { canarySummary } from "../../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
+import { drainLimitMs, mayBeDraining } from "../../../../proto/model/routes/drain.ts";
 import { currentPlan, isPaused, isRollback } from "../../../../proto/model/service/update-plan.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
 import { type Context, print, warn } from "../../context.ts";
@@ -113,7 +114,7 @@ async function watchUntilStable(
       if (outcome.kind === "waiting") {
         stableSince = undefined;
         screen?.show(linesOf(view, notes));
-        if (!view.mayBeIdle && context.now() - changedAt >= STALLED_MS) return stalledReason(view);
+        if (!view.mayBeIdle && context.now() - changedAt >= STALLED_MS + state.drainMs) return stalledReason(view);
         continue;
       }
       stableSince ??= context.now();
@@ -163,6 +164,11 @@ class ServiceTracker {
   /** How long all tasks must stay up before the service counts as stable. */
   get stableMs(): number {
     return this.#service === undefined ? 0 : currentPlan(this.#service).monitorMs;
+  }
+
+  /** How long a stopping task may drain its requests, during which its slot's next task waits. */
+  get drainMs(): number {
+    return this.#tasks.values().some(mayBeDraining) ? drainLimitMs(this.#service) : 0;
   }
 
   /** The reason for an automatic rollback that started during the wait, if any. */

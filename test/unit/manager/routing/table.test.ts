@@ -8,7 +8,7 @@ import type { RoutingTable } from "../../../../agent/router/types.ts";
 import { checkReport } from "../../../../manager/routing/check-report.ts";
 import { listRoutes } from "../../../../manager/routing/list.ts";
 import { Certificate } from "../../../../proto/gen/certificates.ts";
-import { Meta, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { Meta, NodeStatus_State, UpdateStatus, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { AutoscalePolicy, RouterConfig } from "../../../../proto/gen/route-specs.ts";
 import { type ListRoutesResponse, RouterReport, TrafficSample } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
@@ -113,6 +113,18 @@ test("a removed service's routes go at once, and its routers stay until its task
       tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.SHUTDOWN } });
   });
   assert.deepEqual(counts(node), [0, 0, 0]);
+});
+
+test("requests are held during an update, but not once it is paused or complete", async () => {
+  const cluster = await RoutingCluster.open();
+  const node = await cluster.follow("n1");
+  const { COMPLETED, PAUSED, ROLLBACK_STARTED, UPDATING } = UpdateStatus_State;
+  const held: boolean[] = [];
+  for (const state of [UPDATING, PAUSED, ROLLBACK_STARTED, COMPLETED]) {
+    await cluster.changeService((service) => ({ ...service, updateStatus: UpdateStatus.create({ state }) }));
+    held.push(...node.table.routing.route.values().map(({ holdsRequests }) => holdsRequests));
+  }
+  assert.deepEqual(held, [true, false, true, false]);
 });
 
 test("entries say when requests are held and when a router is draining", async () => {

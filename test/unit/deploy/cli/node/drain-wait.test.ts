@@ -1,0 +1,37 @@
+// Tests how long `node drain --wait` waits for a routed task that is finishing its requests.
+
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import type { Context } from "../../../../../deploy/cli/context.ts";
+import { untilDrained } from "../../../../../deploy/cli/node/drain-wait.ts";
+import { WatchMessage } from "../../../../../proto/gen/control.ts";
+import { Service } from "../../../../../proto/gen/objects.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { makeTask } from "../../../../support/tasks.ts";
+
+/** Returns the seconds until the wait for a task that never stops fails. */
+async function secondsWaited({ isRouted }: { readonly isRouted: boolean }): Promise<number> {
+  const stopping = makeTask("t1", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN });
+  const value = { ...stopping, nodeId: "n1", routeTargets: isRouted ? { targets: [] } : undefined };
+  const service = Service.fromPartial({ spec: { routes: { routes: [{ drainTimeoutMs: 300_000 }] } } });
+  let nowMs = 0;
+  async function* watch(): AsyncGenerator<WatchMessage> {
+    yield WatchMessage.fromPartial({ changes: [{ object: { $case: "task", value } }] });
+    for (; nowMs < 3_600_000; nowMs += 10_000) yield await Promise.resolve(WatchMessage.create());
+  }
+  const control = { watch, getService: () => Promise.resolve(service) };
+  const context = {
+    control: () => Promise.resolve(control),
+    signal: new AbortController().signal,
+    stdout: new PassThrough(),
+    env: {},
+    now: () => nowMs,
+  } as unknown as Context;
+  await assert.rejects(untilDrained(context, new Map([["n1", "m2"]]), { force: false }), /1 task remains/);
+  return nowMs / 1_000;
+}
+
+test("a node drain waits longer by the drain timeout of a stopping task's route", async () => {
+  assert.equal((await secondsWaited({ isRouted: true })) - (await secondsWaited({ isRouted: false })), 300);
+});
