@@ -89,8 +89,10 @@ export class NetworkFeed {
   observe({ events }: StoreCommit): void {
     for (const event of events) this.#invalidate(this.#catalog.observe(event));
     this.#invalidate(this.#kept.observe(events));
-    this.#invalidate(this.#routing.observe(events));
-    this.routers.observe();
+    const routing = this.#routing.observe(events);
+    this.#invalidate(routing);
+    if (routing.length > 0) this.routers.observe();
+    else if (events.some(({ kind }) => kind === "node" || kind === "cluster")) this.routers.wake();
   }
 
   noteHost(nodeId: string, isGone: boolean): void {

@@ -60,17 +60,20 @@ export class RouterWatch {
     const subscription = subscriptionOf(nodeId);
     // A greater sequence belongs to an earlier stream.
     if (subscription === undefined || appliedSequence > subscription.sequence) return true;
+    const before = this.#current(nodeId);
     const isCurrent = appliedSequence === subscription.sequence;
-    if (isCurrent || appliedSequence > (this.#current(nodeId)?.sequence ?? 0)) this.#behindSinceMs.delete(nodeId);
+    if (isCurrent || appliedSequence > (before?.sequence ?? 0)) this.#behindSinceMs.delete(nodeId);
     const draining = new Set(drainingTaskIds);
     const routeErrors = new Map(report.routeErrors.map(({ message, routeId }) => [routeId, message]));
     const atMs = clock.monotonicMs();
     this.#reported.set(nodeId, { subscription, sequence: appliedSequence, draining, error, routeErrors, atMs });
-    this.wake();
+    // Every router reports each second, and each wait that is woken checks every router.
+    const isSame = before?.sequence === appliedSequence && before.error === error;
+    if (!isSame || before.draining.symmetricDifference(draining).size > 0) this.wake();
     return true;
   }
 
-  /** Call this when the set of routers or a node's state may have changed. */
+  /** Call this when the set of routers may have changed. */
   observe(): void {
     for (const known of [this.#reported, this.#behindSinceMs])
       for (const nodeId of known.keys()) if (!this.#options.catalog.isRouter(nodeId)) known.delete(nodeId);

@@ -6,7 +6,7 @@ import { serviceProgress } from "../../../../deploy/cli/service/progress/converg
 import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
-import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { ServiceCluster } from "../../../parity/support/service-front-ends.ts";
 import { AutoscaleSimulation } from "../../../support/autoscale-simulation.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
@@ -33,12 +33,6 @@ async function started(cli: readonly string[]): Promise<ServiceCluster> {
 function idle(cluster: ServiceCluster): void {
   simulate(cluster).run(15);
   assert.deepEqual(running(cluster), []);
-}
-
-/** Tasks that are told to stop keep running. */
-function drainForever({ fake }: ServiceCluster): void {
-  fake.fate = ({ desiredState, status }) =>
-    !wantsToRun(desiredState) && status.state === TaskState.RUNNING ? status.state : undefined;
 }
 
 test("a broken version of a stopped service is rolled back to the last one that ran", async () => {
@@ -88,7 +82,7 @@ test("added replicas do not wait for removed ones that are draining, unless each
   ];
   for (const { mount, slots } of cases) {
     const cluster = await started([...SLOW_ROUTE, ...mount, "--autoscale", "max=3,requests=100", "--replicas", "2"]);
-    drainForever(cluster);
+    cluster.fake.stubborn.add(cluster.service(NAME).id);
     const simulation = simulate(cluster);
     simulation.run(310);
     assert.equal(simulation.replicas, 1);
@@ -101,7 +95,7 @@ test("added replicas do not wait for removed ones that are draining, unless each
 
 test("an update does not fail while the old task drains within its route's timeout", async () => {
   const cluster = await started(SLOW_ROUTE);
-  drainForever(cluster);
+  cluster.fake.stubborn.add(cluster.service(NAME).id);
   await update(cluster, "--image", "web:2");
   simulate(cluster).reconcile();
   cluster.fake.nowMs += 29 * 60_000;
