@@ -1,12 +1,11 @@
 // How requests that change a service coexist with the autoscaler, which writes the same object.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import type { UpdateStatus } from "../../../proto/gen/objects.ts";
+import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withReplicaCount, withScaledCount, FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
-import { withUpdateStarted } from "../../orchestrator/update/status.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkVersion } from "../versions.ts";
@@ -32,7 +31,7 @@ export function trialStatus(
   atMs: number,
 ): UpdateStatus | undefined {
   if (spec.autoscale === undefined || replicasOf(service.spec) !== 0) return undefined;
-  return withUpdateStarted({ ...service, updateStatus: undefined }, atMs).updateStatus;
+  return UpdateStatus.create({ state: UpdateStatus_State.UPDATING, startedAtMs: atMs, message: "update in progress" });
 }
 
 /**

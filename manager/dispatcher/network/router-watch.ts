@@ -69,7 +69,7 @@ export class RouterWatch {
     this.#reported.set(nodeId, { subscription, sequence: appliedSequence, draining, error, routeErrors, atMs });
     // Every router reports each second, and each wait that is woken checks every router.
     const isSame = before?.sequence === appliedSequence && before.error === error;
-    if (!isSame || before.draining.symmetricDifference(draining).size > 0) this.wake();
+    if (!isSame || [...before.draining].some((id) => !draining.has(id))) this.wake();
     return true;
   }
 
