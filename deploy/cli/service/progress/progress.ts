@@ -75,10 +75,12 @@ async function watchUntilStable(
   let next = messages.next();
   let changedAt = context.now();
   let stableSince: number | undefined;
+  /** As last computed. Reading the clock again could skip the check that ends the wait. */
+  let verifyMs = 0;
   let blockedSince: number | undefined;
   try {
     for (;;) {
-      const leftMs = stableSince === undefined ? 0 : state.stableMs - (context.now() - stableSince);
+      const leftMs = stableSince === undefined ? 0 : verifyMs;
       const untilStalledMs = STALLED_MS - (context.now() - changedAt);
       const waitMs = leftMs > 0 ? Math.min(1_000, leftMs) : untilStalledMs > 0 ? untilStalledMs : STALLED_MS;
       const arrived = await raceTimer(next, blockedSince === undefined ? waitMs : Math.min(1_000, waitMs));
@@ -118,7 +120,7 @@ async function watchUntilStable(
         continue;
       }
       stableSince ??= context.now();
-      const verifyMs = state.stableMs - (context.now() - stableSince);
+      verifyMs = state.stableMs - (context.now() - stableSince);
       if (verifyMs <= 0 && outcome.isOver) {
         screen?.show(linesOf(view, [...notes, `verify: Service ${serviceId} converged`]));
         return rolledBack === undefined ? undefined : `service rolled back: ${rolledBack}`;
