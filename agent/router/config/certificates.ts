@@ -11,10 +11,13 @@ export const CERTIFICATE_LIST = "certificates.list";
 /** A command must fit HAProxy's 16 KiB buffer, less the 1 KiB that it reserves. */
 const PEM_BYTES_MAX = 15_000;
 
-export interface CertificateFile {
+export interface ListedCertificate {
   /** Depends on the content, so a file never changes. */
   readonly path: string;
   readonly host: string;
+}
+
+export interface CertificateFile extends ListedCertificate {
   readonly pem: string;
 }
 
@@ -28,8 +31,18 @@ export const certificateFile: Converter<CertificateEntry, CertificateFile> = per
 });
 
 /** The host is an SNI filter, so other names in the certificate are ignored. */
-export function listLine({ host, path }: CertificateFile): string {
+export function listLine({ host, path }: ListedCertificate): string {
   return `${path} ${host}`;
+}
+
+/** Returns the hosts by path. */
+export function parseList(lines: readonly string[]): Map<string, string> {
+  const hosts = new Map<string, string>();
+  for (const line of lines) {
+    const [path = "", host = ""] = line.split(" ");
+    if (path.startsWith(`${CERTIFICATE_DIRECTORY}/`)) hosts.set(path, host);
+  }
+  return hosts;
 }
 
 function encode({ chainPem, keyPem }: CertificateEntry): string {

@@ -8,7 +8,7 @@ import type { RoutingTable } from "../types.ts";
 import { type Converter, UnsafeEntry, checked, checkedPort, perEntry } from "./tokens.ts";
 
 export const DASHBOARD_BACKEND = "dashboard";
-const DASHBOARD_FILES = { client: "dashboard-client.pem", ca: "dashboard-ca.pem" } as const;
+export const DASHBOARD_FILES = { client: "dashboard-client.pem", ca: "dashboard-ca.pem" } as const;
 
 /** The prefix keeps other hosts of the domain from setting it. */
 const COOKIE = "__Host-tsswarm-manager";

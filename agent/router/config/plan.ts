@@ -23,6 +23,8 @@ export interface Plan {
   readonly maps: Maps;
   /** By path. */
   readonly certificates: ReadonlyMap<string, CertificateFile>;
+  /** The hosts that have a certificate in the table, even one that cannot be served. */
+  readonly securedHosts: ReadonlySet<string>;
   readonly problems: readonly Problem[];
 }
 
@@ -110,12 +112,14 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
     }
   }
   if (draining) maps.state.set("draining", "1");
-  return { backends, maps, certificates: planCertificates(table, maps, problems), problems };
+  return { backends, maps, certificates: planCertificates(table, maps, problems), securedHosts: secured, problems };
 }
 
+/** Includes their wildcards, which get the requests that match none of a host's own paths. */
 function hostsWithGuardedPaths({ routes }: RoutingTable): Set<string> {
   const configs = [...routes.values()].flatMap(({ config }) => config ?? []);
-  return new Set(configs.flatMap(({ allow, hosts, path }) => (allow.length > 0 && path !== "" ? hosts : [])));
+  const guarded = configs.flatMap(({ allow, hosts, path }) => (allow.length > 0 && path !== "" ? hosts : []));
+  return new Set(guarded.flatMap((host) => [host, host.replace(/^[^.]+/, "*")]));
 }
 
 function redirects({ config }: RouteEntry, hasCertificate: boolean): boolean {

@@ -94,10 +94,13 @@ const FIND_ROUTE = [
 /** Some servers ignore case, so "/ADMIN" must not pass as "/" if "/admin" has an allow-list. */
 const FOLDED = [
   "http-request set-var(txn.plain) var(txn.path) if folded !unusual",
-  `http-request set-var(txn.list) "var(txn.route),${routeField("host")},concat(:,txn.plain,/),lower,map_beg(${mapFile("folded")},${NO_ALLOW_LIST})" if folded`,
   `acl same_list var(txn.list) -m str -- ${NO_ALLOW_LIST}`,
   `acl same_list "var(txn.route),${routeField("allowList")},strcmp(txn.list)" eq 0`,
-  `${respond(400, "ambiguous path")} if folded !same_list`,
+  // A wildcard's route must also respect the paths of the requested host.
+  ...[`var(txn.route),${routeField("host")}`, "var(txn.host)"].flatMap((host) => [
+    `http-request set-var(txn.list) "${host},concat(:,txn.plain,/),lower,map_beg(${mapFile("folded")},${NO_ALLOW_LIST})" if folded`,
+    `${respond(400, "ambiguous path")} if folded !same_list`,
+  ]),
 ];
 
 /** Requests inside a tunnel to a task would pass no rule. A WebSocket over HTTP/2 appears as a GET. */

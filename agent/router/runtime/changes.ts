@@ -31,21 +31,25 @@ export function takeChanges(state: Pick<WorkerState, "maps" | "servers">, plan: 
   }
   for (const name of MAP_NAMES) {
     const present = state.maps[name];
-    // A longer path is added before a shorter one, which would otherwise get its requests for an instant.
     const changed = [...plan.maps[name]].filter(([key, value]) => present.get(key) !== value);
-    for (const [key, value] of changed.sort(([a], [b]) => b.length - a.length)) {
+    for (const [key, value] of changed.sort(([a], [b]) => byPrecedence(a, b))) {
       first.push(`${present.has(key) ? "set" : "add"} map ${mapFile(name)} ${key} ${value}`);
       present.set(key, value);
     }
   }
   for (const name of MAP_NAMES.toReversed()) {
     const removed = [...state.maps[name].keys()].filter((key) => !plan.maps[name].has(key));
-    for (const key of removed.sort((a, b) => a.length - b.length)) {
+    for (const key of removed.sort((a, b) => byPrecedence(b, a))) {
       first.push(`del map ${mapFile(name)} ${key}`);
       state.maps[name].delete(key);
     }
   }
   return [...first, ...last];
+}
+
+/** A route is added before those that it overrides, and removed after them. They would get its requests for an instant. */
+function byPrecedence(a: string, b: string): number {
+  return Number(a.startsWith("*")) - Number(b.startsWith("*")) || b.length - a.length;
 }
 
 export interface RetiredServer {

@@ -1,10 +1,19 @@
 // Writes the files that HAProxy reads when it starts or reloads.
 
-import { mkdir, readdir, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { CERTIFICATE_DIRECTORY, CERTIFICATE_LIST, type CertificateFile, listLine } from "../config/certificates.ts";
+import {
+  CERTIFICATE_DIRECTORY,
+  CERTIFICATE_LIST,
+  type CertificateFile,
+  type ListedCertificate,
+  listLine,
+  parseList,
+} from "../config/certificates.ts";
 import { CONFIG_FILE, JAIL } from "../config/config-file.ts";
+import { DASHBOARD_FILES } from "../config/dashboard.ts";
 import { HOLD_FILE, HOLD_SCRIPT } from "../config/hold.ts";
 import { MAP_NAMES, type Maps, mapFile } from "../config/maps.ts";
 
@@ -30,27 +39,32 @@ export class ConfigFiles {
     for (const name of MAP_NAMES)
       await this.#write(mapFile(name), Array.from(maps[name], ([key, value]) => `${key} ${value}\n`).join(""));
     await this.#write(CONFIG_FILE, config);
+    for (const name of Object.values(DASHBOARD_FILES)) if (!(name in others)) await this.#remove(name);
   }
 
   /** Removes all other certificates. One that HAProxy rejects would keep it from starting, so pass only accepted ones. */
-  async writeCertificates(files: readonly CertificateFile[]): Promise<void> {
+  async writeCertificates(accepted: readonly (CertificateFile | ListedCertificate)[]): Promise<void> {
+    const files = accepted.filter((file) => "pem" in file || existsSync(join(this.#directory, file.path)));
     const list = files.map((file) => `${listLine(file)}\n`).join("");
     if (this.#written.get(CERTIFICATE_LIST) === list) return;
-    for (const { path, pem } of files) await this.#write(path, pem);
+    for (const file of files) if ("pem" in file) await this.#write(file.path, file.pem);
     await this.#write(CERTIFICATE_LIST, list);
     const listed = new Set(files.map(({ path }) => path));
     for (const name of await readdir(join(this.#directory, CERTIFICATE_DIRECTORY))) {
       const path = `${CERTIFICATE_DIRECTORY}/${name}`;
-      if (listed.has(path)) continue;
-      this.#written.delete(path);
-      await rm(join(this.#directory, path), { force: true });
+      if (!listed.has(path)) await this.#remove(path);
     }
   }
 
-  /** Paths of the certificates that an earlier HAProxy accepted. */
-  async storedCertificates(): Promise<Set<string>> {
-    const names = await readdir(join(this.#directory, CERTIFICATE_DIRECTORY));
-    return new Set(names.map((name) => `${CERTIFICATE_DIRECTORY}/${name}`));
+  /** The hosts of the certificates that an earlier HAProxy accepted, by path. */
+  async storedCertificates(): Promise<Map<string, string>> {
+    const list = join(this.#directory, CERTIFICATE_LIST);
+    return parseList(existsSync(list) ? (await readFile(list, "utf8")).split("\n") : []);
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#written.delete(name);
+    await rm(join(this.#directory, name), { force: true });
   }
 
   async #write(name: string, content: string): Promise<void> {

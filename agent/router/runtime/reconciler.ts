@@ -2,6 +2,7 @@
 
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { ListedCertificate } from "../config/certificates.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
 import { dashboardOf } from "../config/dashboard.ts";
 import { type Plan, planRouting } from "../config/plan.ts";
@@ -111,7 +112,8 @@ export class Reconciler {
     let state = before;
     let isComplete = true;
     if (state?.layout?.digest !== layout.digest || state.layout.backendCount !== layout.backendCount) {
-      if (state === undefined) await this.#writeCertificates(plan, await this.#files.storedCertificates());
+      if (state === undefined)
+        await this.#files.writeCertificates(certificatesToServe(plan, await this.#files.storedCertificates()));
       else await this.#applyCertificates(state, plan, signal);
       const loaded = await this.#load(layout.digest, signal);
       if (typeof loaded !== "string") state = loaded;
@@ -188,22 +190,28 @@ export class Reconciler {
     for (const [path, file] of plan.certificates) {
       if (state.certificates.has(path) || this.#rejected.has(path)) continue;
       const reason = await addCertificate(worker, file);
-      if (reason === undefined) state.certificates.add(path);
+      if (reason === undefined) state.certificates.set(path, file.host);
       else
         this.#rejected.set(path, {
           host: file.host,
           message: `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`,
         });
     }
-    await this.#writeCertificates(plan, state.certificates);
-    for (const path of state.certificates) {
-      if (plan.certificates.has(path)) continue;
+    const served = certificatesToServe(plan, state.certificates);
+    await this.#files.writeCertificates(served);
+    const paths = new Set(served.map(({ path }) => path));
+    for (const path of state.certificates.keys()) {
+      if (paths.has(path)) continue;
       await removeCertificate(worker, path);
       state.certificates.delete(path);
     }
   }
+}
 
-  #writeCertificates(plan: Plan, accepted: ReadonlySet<string>): Promise<void> {
-    return this.#files.writeCertificates([...plan.certificates.values()].filter(({ path }) => accepted.has(path)));
-  }
+/** `accepted` has hosts by path. A host keeps its previous certificate until HAProxy accepts the replacement. */
+function certificatesToServe(plan: Plan, accepted: ReadonlyMap<string, string>): ListedCertificate[] {
+  const byHost = new Map<string, ListedCertificate>();
+  for (const [path, host] of accepted) if (plan.securedHosts.has(host)) byHost.set(host, { path, host });
+  for (const [path, file] of plan.certificates) if (accepted.has(path)) byHost.set(file.host, file);
+  return [...byHost.values()];
 }

@@ -1,6 +1,6 @@
 // What a worker serves. It is read from the worker itself after a start, a reload, an adoption or a failed command.
 
-import { CERTIFICATE_DIRECTORY, CERTIFICATE_LIST } from "../config/certificates.ts";
+import { CERTIFICATE_LIST, parseList } from "../config/certificates.ts";
 import { type Layout, parseLayout } from "../config/config-file.ts";
 import { MAP_NAMES, type Maps, emptyMaps, mapFile } from "../config/maps.ts";
 import type { ServerState } from "../config/servers.ts";
@@ -13,8 +13,8 @@ export interface WorkerState {
   readonly maps: Maps;
   /** By backend, then by name. Backends without servers are not listed. */
   readonly servers: Map<string, Map<string, ServerState>>;
-  /** Paths of the certificates that are served. */
-  readonly certificates: Set<string>;
+  /** The hosts of the certificates that are served, by path. */
+  readonly certificates: Map<string, string>;
 }
 
 /** The bit of srv_admin_state that `disable server` and the `disabled` keyword set. */
@@ -27,7 +27,7 @@ export async function readState(worker: Worker): Promise<WorkerState> {
     layout,
     maps: emptyMaps(),
     servers: new Map(),
-    certificates: new Set(),
+    certificates: parseList(await worker.query([`show ssl crt-list ${CERTIFICATE_LIST}`])),
   };
   for (const name of MAP_NAMES)
     for (const line of await worker.query([`show map ${mapFile(name)}`])) {
@@ -40,7 +40,5 @@ export async function readState(worker: Worker): Promise<WorkerState> {
     const server = { enabled: (Number(admin) & FORCED_MAINTENANCE) === 0, weight: Number(weight) };
     state.servers.set(backend, (state.servers.get(backend) ?? new Map<string, ServerState>()).set(name, server));
   }
-  for (const line of await worker.query([`show ssl crt-list ${CERTIFICATE_LIST}`]))
-    if (line.startsWith(`${CERTIFICATE_DIRECTORY}/`)) state.certificates.add(line.split(" ")[0] ?? "");
   return state;
 }

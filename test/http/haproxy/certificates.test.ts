@@ -16,6 +16,29 @@ function fingerprint({ chainPem }: CertificateEntry): string {
   return new X509Certificate(chainPem).fingerprint256;
 }
 
+/** Node.js accepts its key, but HAProxy does not. */
+function weak(host: string): CertificateEntry {
+  const request = `req -x509 -newkey rsa:512 -nodes -keyout - -subj /CN=${host}`.split(" ");
+  const pem = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
+  return certificateEntry(host, { chainPem: pem, keyPem: pem });
+}
+
+test("a host keeps its certificate until a replacement is accepted", async (t) => {
+  const f = await RouterFixture.open(t);
+  const routes = [route("a")];
+  const [first, second] = [await issued("a.test"), await issued("a.test")];
+  await f.serve({ routes, certificates: [first] });
+  for (const bad of [weak("a.test"), { ...second, keyPem: first.keyPem }])
+    for (const accessLog of [false, true]) {
+      await f.serve({ routes, certificates: [bad], config: { accessLog } }, /^cannot serve the certificate/);
+      assert.equal((await f.https("a.test")).fingerprint, fingerprint(first));
+      await f.restartDaemon();
+    }
+  await f.serve({ routes, certificates: [second] });
+  assert.equal((await f.https("a.test")).fingerprint, fingerprint(second));
+  assert.equal((await readdir(join(f.process.directory, "certificates"))).length, 1);
+});
+
 test("a certificate is served for its one host, and is replaced and removed without a reload", async (t) => {
   const f = await RouterFixture.open(t);
   const table = { routes: [route("a")], endpoints: [endpoint("a", await fakeTask(t, "task"))] };
@@ -56,10 +79,8 @@ test("a bad certificate affects only its host, also at a start and a reload", as
   const [good, long] = [await issued("a.test"), await issued("long.test")];
   const repeated = (bytes: number): string =>
     `${long.chainPem}\n`.repeat(Math.floor(bytes / (long.chainPem.length + 1)));
-  const request = "req -x509 -newkey rsa:512 -nodes -keyout - -subj /CN=weak.test".split(" ");
-  const weak = execFileSync("openssl", request, { encoding: "utf8", stdio: "pipe" });
   const certificates = [
-    certificateEntry("weak.test", { chainPem: weak, keyPem: weak }),
+    weak("weak.test"),
     certificateEntry("mixed.test", { chainPem: good.chainPem, keyPem: long.keyPem }),
     { ...long, id: "huge", host: "huge.test", chainPem: repeated(17_000) },
     { ...long, chainPem: repeated(14_700) },

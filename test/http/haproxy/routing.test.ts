@@ -149,3 +149,18 @@ test("redirects once a host has a certificate, but never a challenge or the heal
     [],
   );
 });
+
+test("a path in another case does not pass an allow-list through the host's wildcard", async (t) => {
+  const f = await RouterFixture.open(t);
+  const task = await fakeTask(t, "task");
+  const [host, allow] = ["www.site.test", ["127.0.0.4/32"]];
+  await f.serve({
+    routes: [route("any", { hosts: ["*.site.test"] }), route("admin", { hosts: [host], path: "/admin", allow })],
+    endpoints: ["any", "admin"].map((id) => endpoint(id, { id, port: task.port })),
+  });
+  assert.equal((await f.http(host, "/admin")).status, 403);
+  assert.equal((await f.http(host, "/ADMIN")).status, 400);
+  assert.equal((await f.http(host, "/admin", { from: "127.0.0.4" })).status, 200);
+  assert.equal((await f.http(host, "/Other")).status, 200);
+  assert.equal((await f.http("shop.site.test", "/ADMIN")).status, 200);
+});

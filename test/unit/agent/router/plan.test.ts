@@ -109,3 +109,12 @@ test("a change adds before it takes away, and a second pass has nothing to do", 
   );
   assert.deepEqual(takeChanges(state, next), []);
 });
+
+test("a host's routes are added before its wildcard's, and removed after them", () => {
+  const state = { maps: emptyMaps(), servers: new Map() };
+  const keys = (content: TableContent): unknown =>
+    takeChanges(state, planOf(content)).map((line) => line.split(" ")[3]);
+  const routes = [route("wild", { hosts: ["*.a.test"], path: "/long" }), route("exact", { hosts: ["x.a.test"] })];
+  assert.deepEqual(keys({ routes }), ["x.a.test:/", "*.a.test:/long/"]);
+  assert.deepEqual(keys({}), ["*.a.test:/long/", "x.a.test:/"]);
+});
