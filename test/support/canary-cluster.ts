@@ -18,7 +18,10 @@ export function mounting(fields: Partial<Pick<Mount, "source" | "type" | "readOn
   return (spec) => withTask({ container: { ...spec.task.container, mounts } })(spec);
 }
 
-/** How a task responds. By default, "bad" images fail a fifth of their requests, and "slow" ones take 400 ms. */
+/**
+ * How a task responds. By default, "bad" images fail a fifth of their requests, and "slow" ones take 400 ms.
+ * A latency of Infinity means no response.
+ */
 export type Behaviour = (task: NormalizedTask) => { readonly errorRate?: number; readonly latencyMs?: number };
 
 export class CanaryCluster extends UpdateCluster {

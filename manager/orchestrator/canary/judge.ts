@@ -9,6 +9,8 @@ export interface Traffic {
   readonly requests: number;
   readonly errors: number;
   readonly latencyCounts: readonly number[];
+  /** Requests minus responses, over the period of `latencyCounts`. Responses to earlier requests can make it negative. */
+  readonly unanswered?: number;
 }
 
 export interface Observation {
@@ -50,7 +52,7 @@ interface Finding {
 export function judge(observation: Observation, durationMs: number): Judgement {
   const { observedMs } = observation;
   const errors = errorFinding(observation);
-  const latency = latencyFindings(observation);
+  const latency = [...latencyFindings(observation), silenceFinding(observation)];
   if (observedMs >= durationMs) return finalJudgement(observation, { errors, latency, durationMs });
   const clear = [errors, ...(observedMs >= durationMs * EARLY_LATENCY_FROM ? latency : [])].find(
     ({ bad, evidence }) => evidence >= EVIDENCE.early && bad >= EARLY_BAD_MIN,
@@ -109,8 +111,26 @@ function latencyFindings({ baseline, canary }: Observation): readonly Finding[] 
   return findings.reverse().sort((a, b) => b.evidence - a.evidence);
 }
 
+/** A request that hangs until its client gives up is neither an error nor a slow response. */
+function silenceFinding({ baseline, canary }: Observation): Finding {
+  const [worse, better] = [unansweredRate(canary), unansweredRate(baseline)];
+  return {
+    evidence: evidenceOf({ better, worse }, MARGINS.latency),
+    bad: worse.bad,
+    text: `did not respond to ${rateText(worse, "requests")}, against ${rateText(better, "requests")} for the old version`,
+  };
+}
+
+function unansweredRate({ latencyCounts, unanswered = 0 }: Traffic): Rate {
+  const bad = Math.max(0, unanswered);
+  return { bad, total: bad + sum(latencyCounts) };
+}
+
+export function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
+}
+
 function slowerThan({ latencyCounts }: Traffic, boundIndex: number): Rate {
-  const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
   return { bad: sum(latencyCounts.slice(boundIndex + 1)), total: sum(latencyCounts) };
 }
 

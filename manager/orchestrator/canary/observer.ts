@@ -9,7 +9,7 @@ import { isCanaryTask } from "../../../proto/model/routes/canary.ts";
 import { addLatencies } from "../../../proto/model/routes/latency.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import type { Observation, Traffic } from "./judge.ts";
+import { type Observation, type Traffic, sum } from "./judge.ts";
 
 export const LOOK_INTERVAL_MS = 1_000;
 /** A longer gap between two looks means that the clock was changed or the leader stalled. */
@@ -41,8 +41,9 @@ export class CanaryObserver {
   record(samples: readonly TrafficSample[]): void {
     for (const sample of samples) {
       const recent = this.#watches.get(sample.serviceId)?.recent;
-      if (recent !== undefined && recent.size < TASKS_MAX)
-        recent.set(sample.taskId, add(recent.get(sample.taskId) ?? NONE, sample));
+      if (recent === undefined || recent.size >= TASKS_MAX) continue;
+      const unanswered = sample.requests - sum(sample.latencyCounts);
+      recent.set(sample.taskId, add(recent.get(sample.taskId) ?? NONE, { ...sample, unanswered }));
     }
   }
 
@@ -89,7 +90,7 @@ function byVersion(
   const warmUp = { errorsMs: Math.min(10_000, durationMs / 10), latencyMs: Math.min(60_000, durationMs / 5) };
   const warmPart = (traffic: Traffic, ageMs: number): Traffic => {
     if (ageMs < warmUp.errorsMs) return NONE;
-    return ageMs < warmUp.latencyMs ? { ...traffic, latencyCounts: [] } : traffic;
+    return ageMs < warmUp.latencyMs ? { ...traffic, latencyCounts: [], unanswered: 0 } : traffic;
   };
   let [canary, baseline, canaryAgeMs] = [NONE, NONE, 0];
   for (const task of tx.tasks.byService(service.id)) {
@@ -106,5 +107,6 @@ function byVersion(
 function add(a: Traffic, b: Traffic): Traffic {
   if (b === NONE) return a;
   const latencyCounts = addLatencies(a.latencyCounts, b.latencyCounts);
-  return { requests: a.requests + b.requests, errors: a.errors + b.errors, latencyCounts };
+  const unanswered = (a.unanswered ?? 0) + (b.unanswered ?? 0);
+  return { requests: a.requests + b.requests, errors: a.errors + b.errors, latencyCounts, unanswered };
 }

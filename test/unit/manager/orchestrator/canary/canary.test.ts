@@ -91,6 +91,17 @@ test("a canary that crashes after the monitoring period is still rolled back", a
   assert.equal(cluster.web.updateStatus?.state, State.ROLLBACK_COMPLETED);
 });
 
+test("a canary that accepts requests and never responds is rolled back", async () => {
+  const cluster = await running();
+  await cluster.canary("hung:2");
+  cluster.behaviour = ({ spec }) => ({ latencyMs: spec.container.image === "hung:2" ? Infinity : 8 });
+  cluster.serve(75);
+  assert.equal(cluster.slots(), "1=good:1 2=good:1");
+  const { reason = "" } = cluster.web.updateStatus ?? {};
+  assert.match(reason, /its canary did not respond to \d+ of \d+ requests \(100%\), against 0 of \d+ requests/);
+  assert.equal(progressText(reason), reason, "viewers see the reason");
+});
+
 test("a cold start does not count against a release", async () => {
   const cluster = await running();
   await cluster.canary("good:2");
