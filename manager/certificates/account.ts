@@ -24,6 +24,8 @@ const ACCOUNTS_MAX = 8;
 export class Accounts {
   readonly #deps: JobDeps & { readonly openAcme: OpenAcme };
   readonly #turn = new Semaphore(1);
+  /** The ID of the account that each job used. */
+  readonly #used = new WeakMap<Job, string>();
 
   constructor(deps: JobDeps & { readonly openAcme: OpenAcme }) {
     this.#deps = deps;
@@ -43,6 +45,14 @@ export class Accounts {
     });
   }
 
+  /** For a deactivated account, whose key can never be used again. The next attempt creates another. */
+  discard(job: Job): Promise<void> {
+    return this.#deps.store.update((tx) => {
+      const account = tx.issuers.get(this.#used.get(job) ?? "");
+      if (account !== undefined) tx.issuers.remove(account.id);
+    });
+  }
+
   async #open(job: Job): Promise<OpenAccount> {
     const { openAcme, store } = this.#deps;
     job.current();
@@ -50,6 +60,7 @@ export class Accounts {
     if (acme === undefined) throw new Superseded();
     const account = accountFor(store.view(), acme) ?? (await this.#create(acme));
     const { accountUrl, id: issuerId, key: keyPem } = account;
+    this.#used.set(job, issuerId);
     const binding = accountUrl === "" ? bindingOf(store.view(), acme) : undefined;
     const settings = { directoryUrl: account.directoryUrl, caPem: acme.caPem, keyPem, accountUrl, binding };
     const session = await openAcme(settings, job.signal);

@@ -39,6 +39,8 @@ const PAUSE_MAX_MS = 60_000;
 const STORE_RETRY_MS = 5_000;
 /** Lets the change that superseded an attempt commit before the next one starts. */
 const SUPERSEDED_MS = 100;
+/** A CA may never finish or expire an order. This many failures take at least two hours. */
+const ORDER_FAILURES_MAX = 13;
 const MESSAGE_LENGTH_MAX = 600;
 const ADVICE: Readonly<Record<string, string>> = {
   externalAccountRequired: "run `tsswarm swarm update --acme-eab-kid ID --acme-eab-key-file FILE`",
@@ -127,8 +129,9 @@ export class CertificateIssuer {
       await (job.source === Tls.ACME ? runOrder(this.#deps, job) : issueInternal(this.#deps, job));
       this.#deps.logger.info("obtained a certificate", { host: job.host });
     } catch (error) {
-      if (!(error instanceof AcmeError || error instanceof AttemptFailed) || job.signal.aborted) throw error;
-      await this.#recordFailure(job, error);
+      if (error instanceof Superseded || error instanceof AssertionError || job.signal.aborted) throw error;
+      const isExpected = error instanceof AcmeError || error instanceof AttemptFailed;
+      await this.#recordFailure(job, isExpected ? error : new AttemptFailed(errorText(error), { kind: "transient" }));
     }
   }
 
@@ -137,6 +140,8 @@ export class CertificateIssuer {
     const { retryAfterMs = 0, status = 0, type = "" } = error instanceof AcmeError ? error : {};
     const isLimited = type === "rateLimited" || status === 429;
     const isForgotten = type === "accountDoesNotExist";
+    // RFC 8555 has no error type for this. An account that the CA has revoked is not replaced.
+    const isDeactivated = type === "unauthorized" && /account .*deactivated/i.test(error.message);
     const isRejected = isLimited || (isFinal(error) && !isForgotten);
     const kind = error instanceof AttemptFailed ? error.kind : isRejected ? "rejected" : "transient";
     const endsOrder = isForgotten || (error instanceof AttemptFailed && error.endsOrder);
@@ -146,8 +151,9 @@ export class CertificateIssuer {
     job.current();
     if (isLimited) this.#pausedUntilMs = time.now + Math.min(PAUSE_MAX_MS, retryAfterMs);
     if (isForgotten) await accounts.forget();
+    if (isDeactivated) await accounts.discard(job);
     await job.commit(({ failure }) => ({
-      ...(endsOrder ? NO_ORDER : {}),
+      ...(endsOrder || ((failure?.count ?? 0) + 1) % ORDER_FAILURES_MAX === 0 ? NO_ORDER : {}),
       failure: { ...nextFailure(failure, { kind, retryAfterMs }, time), message, settings: job.settings },
     }));
     logger.warn("failed to obtain a certificate", { host: job.host, error: message });

@@ -1,6 +1,7 @@
 // Takes one host's ACME order from whatever state it is in to a stored certificate.
 // Invariant: an order is finalized only with the key that was committed together with its URL, and is dropped only once
-// it cannot succeed. A CA issues one certificate per order, so a new leader resumes and never obtains a second one.
+// it cannot succeed or has failed for hours. A CA issues one certificate per order, so a new leader resumes and never
+// obtains a second one.
 
 import type { CertificateOrder } from "../../proto/gen/certificates.ts";
 import { newKeyPem } from "../ca/route-authority.ts";

@@ -210,6 +210,45 @@ test("a CA that has lost the account or the order gets new ones", async (t) => {
   }
 });
 
+test("a deactivated account is replaced once, however many orders notice it", async (t) => {
+  const { ca, cluster, lead, until } = await stage(t);
+  let closedKey: string | undefined;
+  const message = 'Account is not valid, has status "deactivated"';
+  const createOrder = (): Promise<never> =>
+    Promise.reject(new AcmeError(message, { type: "unauthorized", status: 403 }));
+  await lead({
+    openAcme: async (account, signal) => {
+      closedKey ??= account.keyPem;
+      return { ...(await ca.open(account, signal)), ...(account.keyPem === closedKey ? { createOrder } : {}) };
+    },
+  });
+  const hosts = Array.from({ length: 6 }, (_, index) => `h${index}.example.com`);
+  await cluster.setAcme(ACME);
+  await cluster.route("shop", { hosts });
+  await until(() => hosts.every((host) => cluster.status({}, host).state === State.VALID), 10_000);
+  assert.deepEqual([ca.issued, ca.accounts.size], [6, 2]);
+});
+
+test("an order that never ends is given up after hours", async (t) => {
+  const { ca, nextChain } = await ordered(await stage(t));
+  ca.intercept = (step) => {
+    if (step === "getOrder" && ca.orders.length === 1) throw new AcmeError("internal error", { status: 500 });
+  };
+  await nextChain(10 * MINUTE_MS);
+  const [first = 0, second = 0] = ca.times("createOrder");
+  assert.ok(second - first > 2 * HOUR_MS);
+});
+
+test("an unexpected error is shown, and backs off like any other", async (t) => {
+  const { ca, clock, cluster } = await ordered(await stage(t));
+  ca.intercept = (step) => {
+    if (step === "createOrder") throw new TypeError("surprise");
+  };
+  await clock.advance(10 * MINUTE_MS);
+  assert.match(cluster.status().message, /surprise/);
+  assert.ok(ca.times("createOrder").length < 10);
+});
+
 test("with ACME off, a certificate is served until it expires", async (t) => {
   const { ca, clock, cluster, nextChain } = await ordered(await stage(t));
   await nextChain();
