@@ -63,10 +63,12 @@ async function step(lab: BenchLab, signal: AbortSignal): Promise<BenchRow> {
     await sleep(10_000, undefined, { signal });
     const startedMs = systemClock.monotonicMs();
     loads.push(startLoad(lab, { ...load, perSecond: 4 * BASE_PER_SECOND }));
-    await lab
-      .until((view) => ((view.service("shop")?.scaling?.to ?? 0) >= 9 ? true : undefined))
-      .then(() => times.push(systemClock.monotonicMs() - startedMs))
-      .finally(() => Promise.all(loads.map((end) => end())));
+    try {
+      await lab.until((view) => ((view.service("shop")?.scaling?.to ?? 0) >= 9 ? true : undefined));
+      times.push(systemClock.monotonicMs() - startedMs);
+    } finally {
+      await Promise.all(loads.map((end) => end()));
+    }
     await lab.tsswarm(["service", "rm", "shop"], signal);
     await lab.until((view) => (view.service("shop") === undefined ? true : undefined));
   }

@@ -19,7 +19,11 @@ export const bench: Bench = (signal) =>
     { name: "hup", workers: 1 },
     async (lab) => {
       const pebble = await startLabPebble(lab.lab, { lifetimeSeconds: CERTIFICATE_LIFETIME_S });
-      return measure(lab, pebble, signal).finally(() => pebble.stop());
+      try {
+        return await measure(lab, pebble, signal);
+      } finally {
+        await pebble.stop();
+      }
     },
     signal,
   );

@@ -3,7 +3,7 @@
 
 import { Agent, request } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import type { LoadResult } from "./load-client.ts";
 
 export interface HttpsLoad {
@@ -41,9 +41,8 @@ function ask(agent: Agent, { address, port }: HttpsLoad["routers"][number]): Pro
     });
     asked.on("timeout", () => asked.destroy(new Error("no answer in time")));
     asked.on("socket", (socket) => {
-      if (asked.reusedSocket) return;
-      const tls = socket as TLSSocket;
-      tls.once("secureConnect", () => serials.add(tls.getPeerCertificate().serialNumber));
+      if (asked.reusedSocket || !(socket instanceof TLSSocket)) return;
+      socket.once("secureConnect", () => serials.add(socket.getPeerCertificate().serialNumber));
     });
     asked.on("error", reject).end();
   });
