@@ -52,8 +52,8 @@ function ask(agent: Agent, { address, port }: HttpsLoad["routers"][number]): Pro
 async function work(router: HttpsLoad["routers"][number]): Promise<void> {
   const agent = new Agent({ keepAlive: true, servername: load.host, ca: load.caPem, maxCachedSessions: 0 });
   for (let own = 1; isHeld || result.requests < load.requests; own++) {
-    const dueMs = startedMs + (1_000 * result.requests++) / (load.perSecond ?? Infinity);
-    if (dueMs > performance.now()) await sleep(dueMs - performance.now());
+    const earlyMs = startedMs + (1_000 * result.requests++) / (load.perSecond ?? Infinity) - performance.now();
+    if (earlyMs > 0) await sleep(earlyMs);
     await ask(agent, router).catch((error: unknown) => {
       result.failed += 1;
       if (result.errors.length < ERRORS_MAX) result.errors.push(`${router.address}: ${String(error)}`);
