@@ -7,7 +7,7 @@ import { CERTIFICATE_LIST } from "./certificates.ts";
 import { DASHBOARD_BACKEND } from "./dashboard.ts";
 import { HOLD_FILE, HOLD_SCRIPT } from "./hold.ts";
 import type { Plan } from "./plan.ts";
-import { frontendRules } from "./rules.ts";
+import { backendRules, frontendRules } from "./rules.ts";
 import type { Ports, Settings } from "./settings.ts";
 
 export const CONFIG_FILE = "haproxy.cfg";
@@ -88,7 +88,6 @@ function proxies(settings: Settings): string[] {
       ...frontendRules(settings),
     ]),
     ...section("backend next", NEXT),
-    ...(settings.dashboard === undefined ? [] : section(`backend ${DASHBOARD_BACKEND}`, settings.dashboard.lines)),
     ...section("backend requests", [
       `stick-table type string len 15 size 100k store conn_cur,http_req_cnt,gpc0,http_req_rate(${RECENT_MS})`,
     ]),
@@ -96,6 +95,9 @@ function proxies(settings: Settings): string[] {
     ...section("backend latency", [
       `stick-table type string len 150 size 100k store gpc(${LATENCY_BOUNDS_MS.length + 1})`,
     ]),
+    // All later backends share these rules.
+    ...section("defaults routes", [...DEFAULTS, ...backendRules(settings)]),
+    ...(settings.dashboard === undefined ? [] : section(`backend ${DASHBOARD_BACKEND}`, settings.dashboard.lines)),
   ];
 }
 

@@ -1,4 +1,4 @@
-// The frontend's rules. They look routes up in maps, so their number does not depend on the number of routes.
+// The rules for requests and responses. They look routes up in maps, so their number does not depend on the number of routes.
 
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
 import { HOLD_REQUESTS_MAX } from "./hold.ts";
@@ -19,29 +19,42 @@ const SERVERS = `map_str(${mapFile("servers")})`;
 export function frontendRules(settings: Settings): string[] {
   const isProxied = settings.trustedProxies.length > 0;
   return [
-    ...Object.entries(FLAGS).map(([name, letter]) => `acl ${name} var(txn.flags) -m sub ${letter}`),
+    ...commonAcls(settings),
     "acl routed var(txn.route) -m found",
     "acl empty var(txn.backend),nbsrv eq 0",
-    "acl tls ssl_fc",
-    "acl tls so_name -m str next-https",
-    ...settings.trustedProxies.flatMap((range) => [
-      `acl proxy src ${range}`,
-      `acl client_is_proxy var(txn.client) -m ip ${range}`,
-    ]),
+    ...settings.trustedProxies.map((range) => `acl client_is_proxy var(txn.client) -m ip ${range}`),
     ...(isProxied && settings.proxyProtocol ? ["tcp-request connection expect-proxy layer4 if proxy"] : []),
     ...PASS_ON,
+    ...client(isProxied),
+    ...SHORTCUT,
     ...WELL_KNOWN,
     ...NO_TUNNELS,
     ...FIND_ROUTE,
     ...FOLDED,
-    ...client(isProxied),
     ...admit(settings),
     ...HOLD,
     ...CHOOSE_SERVER,
+    "use_backend %[var(txn.backend)]",
+  ];
+}
+
+/** For the backends of routes. They apply to every request that the frontend admits. */
+export function backendRules(settings: Settings): string[] {
+  return [
+    ...commonAcls(settings),
+    "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
     ...forwardedHeaders(settings),
     "http-request set-var(txn.start) date(0,ms)",
-    "use_backend %[var(txn.backend)]",
     ...RESPONSE,
+  ];
+}
+
+function commonAcls({ trustedProxies }: Settings): string[] {
+  return [
+    ...Object.entries(FLAGS).map(([name, letter]) => `acl ${name} var(txn.flags) -m sub ${letter}`),
+    "acl tls ssl_fc",
+    "acl tls so_name -m str next-https",
+    ...trustedProxies.map((range) => `acl proxy src ${range}`),
   ];
 }
 
@@ -55,13 +68,33 @@ const PASS_ON = [
   "http-request allow if { var(txn.backend) -m str next }",
 ];
 
+const TRACK = "http-request track-sc0 var(txn.backend) table requests";
+
+/**
+ * Most requests need none of the later rules, and evaluating those costs about a tenth of a request's CPU time. Every
+ * well-known path is unusual, and a route with any other flag never takes the shortcut.
+ */
+const SHORTCUT = [
+  `acl valid_host req.fhdr(host) -m reg '^([A-Za-z0-9_.-]+|\\[[0-9A-Fa-f:.]+\\])(:[0-9]*)?$'`,
+  String.raw`acl unusual_path var(txn.path) -m reg '[%;#\\]|/[/.]|^[^/]'`,
+  "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
+  "http-request set-var(txn.path) path",
+  `http-request set-var(txn.route) var(txn.host),concat(:,txn.path,/),${ROUTES}`,
+  `http-request set-var(txn.backend) "var(txn.route),${routeField("backend")}"`,
+  `acl no_options "var(txn.route),${routeField("flags")}" -m str -- - ${FLAGS.hold}`,
+  `acl only_redirect "var(txn.route),${routeField("flags")}" -m str ${FLAGS.redirect} ${FLAGS.redirect}${FLAGS.hold}`,
+  `http-request set-var(txn.short) bool(1) if ${["tls only_redirect", "no_options"]
+    .map((route) => `${route} valid_host !unusual_path !empty !METH_CONNECT { req.fhdr_cnt(upgrade) eq 0 }`)
+    .join(" || ")}`,
+  `${TRACK} if { var(txn.short) -m found }`,
+  "http-request allow if { var(txn.short) -m found }",
+];
+
 const WELL_KNOWN = [
   `acl health path ${HEALTH_PATH}`,
   `${respond(503, "draining")} if health { str(draining),map_str(${mapFile("state")}) -m found }`,
   `${respond(200, "ok")} if health`,
-  `${respond(400, "invalid host")} unless { req.fhdr(host) -m reg '^([A-Za-z0-9_.-]+|\\[[0-9A-Fa-f:.]+\\])(:[0-9]*)?$' }`,
-  "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
-  "http-request set-var(txn.path) path",
+  `${respond(400, "invalid host")} unless valid_host`,
   `acl challenge var(txn.path) -m beg ${CHALLENGE_PATH}`,
   "http-request set-var(txn.token) path,field(4,/,0) if challenge",
   `http-request set-var(txn.answer) var(txn.host),concat(:,txn.token),map_str(${mapFile("challenges")}) if challenge`,
@@ -74,12 +107,11 @@ const WELL_KNOWN = [
  * server reads it. Otherwise it could pass one route's allow-list and reach another's pages. Paths are never rewritten.
  */
 const FIND_ROUTE = [
-  `http-request set-var(txn.route) var(txn.host),concat(:,txn.path,/),${ROUTES}`,
   "http-request set-var(txn.parent) var(txn.host),field(2,.,0) if !routed",
   `http-request set-var(txn.route) str(*.),concat(,txn.parent,:),concat(,txn.path,/),${ROUTES} if !routed`,
   `${respond(404, "no route for this host and path")} if !routed`,
   "acl unusual var(txn.unusual) -m found",
-  String.raw`http-request set-var(txn.unusual) bool(1) if { var(txn.path) -m reg '[%;#\\]|/[/.]|^[^/]' }`,
+  "http-request set-var(txn.unusual) bool(1) if unusual_path",
   String.raw`http-request set-var(txn.plain) 'var(txn.path),url_dec,regsub("[\\\\]",/,g),regsub("[;#][^/]*",,g),regsub(//+,/,g)' if unusual`,
   `http-request set-var(txn.other) var(txn.host),concat(:,txn.plain,/),${ROUTES} if unusual`,
   `http-request set-var(txn.other) str(*.),concat(,txn.parent,:),concat(,txn.plain,/),${ROUTES} if unusual !{ var(txn.other) -m found }`,
@@ -140,7 +172,7 @@ function admit({ httpsPort }: Settings): string[] {
 
 /** The agent does not reuse a backend while the table counts an open request for it. */
 const HOLD = [
-  "http-request track-sc0 var(txn.backend) table requests",
+  TRACK,
   "http-request track-sc2 var(txn.backend) table held if hold empty",
   `http-request lua.hold if hold empty { sc2_conn_cur le ${HOLD_REQUESTS_MAX} }`,
   ...PASS_ON,
@@ -159,7 +191,6 @@ const CHOOSE_SERVER = [
   `acl has_cookie req.fhdr(cookie) -m reg '(^|; *)${COOKIE}=[0-9a-f]{16}'`,
   `http-request set-var(txn.cookie) 'req.fhdr(cookie),regsub("^(.*?; *)??${COOKIE}=",),bytes(0,16)' if sticky has_cookie`,
   `http-request set-var(txn.server) var(txn.backend),concat(:,txn.cookie),${SERVERS} if sticky has_cookie`,
-  "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
 ];
 
 function forwardedHeaders({ httpPort, httpsPort, trustedProxies }: Settings): string[] {
@@ -183,7 +214,6 @@ function forwardedHeaders({ httpPort, httpsPort, trustedProxies }: Settings): st
 const SET_COOKIE = `http-response add-header set-cookie "${COOKIE}=%[srv_name,field(3,.)]; Path=%[var(txn.route),${routeField("path")}]; HttpOnly; SameSite=Lax`;
 
 const RESPONSE = [
-  "http-response allow if { var(txn.backend) -m str next }",
   "acl stuck srv_name,field(3,.),strcmp(txn.cookie) eq 0",
   `${SET_COOKIE}; Secure" if sticky !stuck { var(txn.scheme) -m str https }`,
   `${SET_COOKIE}" if sticky !stuck { var(txn.scheme) -m str http }`,
