@@ -29,6 +29,10 @@ export function backendName(index: number): string {
   return `b${index}`;
 }
 
+export function isRouteBackend(name: string): boolean {
+  return /^b\d+$/.test(name);
+}
+
 export function layoutOf(settings: Settings, backendCount: number): Layout {
   const digest = sha256Hex([...globals(settings), ...proxies(settings), HOLD_SCRIPT].join("\n")).slice(0, 16);
   return { digest, backendCount, httpPort: settings.httpPort, httpsPort: settings.httpsPort };

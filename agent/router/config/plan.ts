@@ -12,6 +12,9 @@ import { FLAGS, type Maps, NO_ALLOW_LIST, SHARE_UNITS, allowKeys, emptyMaps, pri
 import { type Server, type Target, targetsOf } from "./servers.ts";
 import { UnsafeEntry, attempt, checked, checkedRange, perEntry } from "./tokens.ts";
 
+/** Has no servers. A route without a backend must still match, or a shorter one would serve it without its allow-list. */
+const NO_BACKEND = "held";
+
 export interface Backend {
   readonly route: RouteEntry;
   readonly servers: readonly Server[];
@@ -78,10 +81,10 @@ export function planRouting({ backendFor, draining, table }: PlanInput): Plan {
       problems.push({ routeIds: [entry.id], message: `cannot serve the dashboard's route: ${dashboard.message}` });
       continue;
     }
-    const backend = dashboard === undefined ? backendFor(route.identity) : DASHBOARD_BACKEND;
-    if (backend === undefined) continue;
-    const { canaries, servers, share } = balance(entry, targets.get(entry.id) ?? []);
-    if (dashboard === undefined) backends.set(backend, { route: entry, servers });
+    const own = dashboard === undefined ? backendFor(route.identity) : undefined;
+    const backend = own ?? (dashboard === undefined ? NO_BACKEND : DASHBOARD_BACKEND);
+    const { canaries, servers, share } = balance(entry, own === undefined ? [] : (targets.get(entry.id) ?? []));
+    if (own !== undefined) backends.set(own, { route: entry, servers });
     for (const [index, { name }] of canaries.entries()) maps.servers.set(`${backend}:${index}`, name);
     if (entry.config?.sticky === true)
       for (const { cookie, enabled, name } of servers) if (enabled) maps.servers.set(`${backend}:${cookie}`, name);

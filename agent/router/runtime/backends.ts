@@ -1,7 +1,6 @@
 // Assigns routes to backends. HAProxy cannot add a backend without a reload, so its configuration has spares.
 
-import { backendName } from "../config/config-file.ts";
-import { DASHBOARD_BACKEND } from "../config/dashboard.ts";
+import { backendName, isRouteBackend } from "../config/config-file.ts";
 import { parseRoute } from "../config/maps.ts";
 import type { WorkerState } from "./state.ts";
 
@@ -16,7 +15,7 @@ export class BackendAssignment {
   constructor(state: Pick<WorkerState, "maps" | "servers"> | undefined, busy: Iterable<string>) {
     for (const value of state?.maps.routes.values() ?? []) {
       const { backend, identity } = parseRoute(value);
-      if (backend !== DASHBOARD_BACKEND) this.#assigned.set(identity, backend);
+      if (isRouteBackend(backend)) this.#assigned.set(identity, backend);
     }
     this.#taken = new Set([...this.#assigned.values(), ...(state?.servers.keys() ?? []), ...busy]);
   }

@@ -1,7 +1,7 @@
 // What a worker serves. It is read from the worker itself after a start, a reload, an adoption or a failed command.
 
 import { CERTIFICATE_LIST, parseList } from "../config/certificates.ts";
-import { type Layout, parseLayout } from "../config/config-file.ts";
+import { type Layout, isRouteBackend, parseLayout } from "../config/config-file.ts";
 import { MAP_NAMES, type Maps, emptyMaps, mapFile } from "../config/maps.ts";
 import type { ServerState } from "../config/servers.ts";
 import type { Worker } from "./worker.ts";
@@ -36,7 +36,7 @@ export async function readState(worker: Worker): Promise<WorkerState> {
     }
   for (const line of await worker.query(["show servers state"])) {
     const [, backend = "", , name = "", , , admin, weight] = line.split(" ");
-    if (!/^b\d+$/.test(backend)) continue;
+    if (!isRouteBackend(backend)) continue;
     const server = { enabled: (Number(admin) & FORCED_MAINTENANCE) === 0, weight: Number(weight) };
     state.servers.set(backend, (state.servers.get(backend) ?? new Map<string, ServerState>()).set(name, server));
   }

@@ -118,3 +118,14 @@ test("a host's routes are added before its wildcard's, and removed after them", 
   assert.deepEqual(keys({ routes }), ["x.a.test:/", "*.a.test:/long/"]);
   assert.deepEqual(keys({}), ["*.a.test:/long/", "x.a.test:/"]);
 });
+
+test("a route that finds no backend keeps its path from a shorter route, and gets a backend later", () => {
+  const routes = [route("open", { hosts: ["a.test"] }), route("admin", { hosts: ["a.test"], path: "/admin" })];
+  const table = routingTable({ routes });
+  const single = new BackendAssignment(undefined, []);
+  const { maps } = planRouting({ table, draining: false, backendFor: (id) => single.backendFor(id, 1) });
+  assert.match(maps.routes.get("a.test:/admin/") ?? "", /^held,/);
+  const later = new BackendAssignment({ maps, servers: new Map() }, []);
+  const next = planRouting({ table, draining: false, backendFor: (id) => later.backendFor(id) });
+  assert.match(next.maps.routes.get("a.test:/admin/") ?? "", /^b1,/);
+});
