@@ -36,10 +36,11 @@ test("each router counts exactly the requests that it received, even without a t
     return [of("requests_total"), of("errors_total"), of("response_duration_seconds_bucket", "+Inf")].join(" ");
   };
   await until(async () => (await counts("m1")) === "5 0 5" && (await counts("w1")) === "20 3 20");
+  // Only the leader has the metrics of certificates.
   const exported = (await scrape("w1")).match(/(?<=^# TYPE )tsswarm_route_\w+/gm);
   assert.deepEqual(
     exported,
-    DOCUMENTED.filter((name) => name.startsWith("tsswarm_route_")),
+    DOCUMENTED.filter((name) => /^tsswarm_route_(?!certificate_)/.test(name)),
   );
 });
 
