@@ -6,7 +6,8 @@ import { dirname, join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
 export const API = "deploy/client/index";
-const IMPORT = /from "([^"]+)"/g;
+/** Only in statements, because a comment may have the same words. */
+const IMPORT = /(?<=^(?:import|export) .*)from "([^"]+)"/gm;
 
 /**
  * `work` is a temporary directory. Returns the declared modules with message types, such as "proto/gen/specs".
