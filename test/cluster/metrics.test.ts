@@ -27,10 +27,12 @@ const bind = (source: string, target = source): string => `--mount=type=bind,src
 await lab.run("network", "create", "-d", "overlay", "monitoring");
 await lab.create(
   ...["web", "--replicas=2", "--network=monitoring", "--constraint=node.hostname==w1", "--publish=8000:8080", "--init"],
-  ...["--label=prometheus.port=8080", "--limit-memory=64m", "--limit-cpu=0.5"],
+  ...["--label=prometheus.port=8080", "--limit-memory=64m", "--limit-cpu=0.5", "--route=web.test:8080,tls=internal"],
   ...['--container-label=com.docker.compose.project=a"b\\c\nü', "--entrypoint=sh", "tsswarm/demo:1", "-c", SERVE],
 );
 await lab.untilRunning("web", 2);
+for (const node of ["m1", "m2", "w1"])
+  await eventually(async () => (await scrape(node)).includes("tsswarm_route_requests_total{") || undefined);
 await lab.create(
   ...["prometheus", "--network=monitoring", "--constraint=node.hostname==m1", "--publish=9090:9090"],
   ...["/lib", "/lib64"].filter((path) => existsSync(path)).map((path) => bind(path)),
@@ -78,8 +80,8 @@ test("the metrics pass promtool and match the manual", async () => {
     const checked = await runProgram([join(PROGRAMS, "promtool"), "check", "metrics"], { input });
     assert.deepEqual(checked, { code: 0, stdout: "", stderr: "" });
   }
-  const expected = DOCUMENTED.filter((name) => !/^tsswarm_(redis|route)_/.test(name));
-  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(expected));
+  const withoutRedis = DOCUMENTED.filter((name) => !name.startsWith("tsswarm_redis_"));
+  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(withoutRedis));
 });
 
 test("the services discovery role finds a service at its virtual IP", async () => {
@@ -117,7 +119,7 @@ test("Prometheus finds and scrapes nodes and tasks, and counts the cluster once"
   for (const example of examples) {
     assert.notEqual(await query(example), undefined, example);
     // The cluster is healthy, so an alert query returns data only without its condition.
-    const expression = example.replace(/^absent| > [\d.]+$/, "");
+    const expression = example.replace(/^absent| [<>] [\d. *]+$/, "");
     await eventually(
       async () => (await query(expression))?.[0],
       () => expression,
