@@ -44,6 +44,9 @@ export interface Router {
   stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void>;
 }
 
+/** The workers' root directory, relative to HAProxy's working directory. It holds the sockets that they need. */
+export const JAIL = "jail";
+
 /** HAProxy's master process under a supervisor that outlives the daemon and restarts it. */
 export interface HaproxyProcess {
   /**

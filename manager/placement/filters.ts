@@ -9,7 +9,7 @@ import { type Constraint, meetsConstraint, parseConstraint } from "../../proto/m
 import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { ROUTING_LEVEL } from "../../proto/model/routes/targets.ts";
+import { ROUTES } from "../../proto/model/routes/features.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
   type Rejection,
@@ -44,7 +44,7 @@ export function filtersFor({ task, placement }: PlacementRequest): readonly Filt
   const filters = [
     ownNode(task),
     available(),
-    formatLevelFilter(Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTING_LEVEL)),
+    formatLevelFilter(Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level)),
     constrained(placement.constraints.map(parseConstraint)),
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),

@@ -6,7 +6,7 @@ import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
 import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
-import { ROUTING_LEVEL } from "../../proto/model/routes/targets.ts";
+import { ROUTES } from "../../proto/model/routes/features.ts";
 import { meetsConstraints, parseConstraint } from "../../proto/model/service/constraint.ts";
 
 /** 128 bits, so that a deployer cannot choose a path whose ID is that of another route. */
@@ -24,7 +24,7 @@ export function liveRoutes(service: NormalizedService | undefined): readonly Rou
 
 /** Whether the node answers for routes while there are any. */
 export function isRouter(node: NormalizedNode, constraints: readonly string[]): boolean {
-  if (levelOfVersion(node.description.engineVersion) < ROUTING_LEVEL) return false;
+  if (levelOfVersion(node.description.engineVersion) < ROUTES.level) return false;
   return meetsConstraints(node, constraints.map(parseConstraint));
 }
 

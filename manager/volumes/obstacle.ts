@@ -15,7 +15,7 @@ import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { formatLevelFilter } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { routesOf } from "../../proto/model/routes/routes.ts";
-import { ROUTING_LEVEL } from "../../proto/model/routes/targets.ts";
+import { ROUTES } from "../../proto/model/routes/features.ts";
 import { NodeLoad } from "../placement/node-load.ts";
 import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -86,7 +86,7 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
 /** Returns a rejection if the node is too old or too small for the service's tasks even when empty. */
 function rejectionWhenEmpty(node: NormalizedNode, { spec }: NormalizedService): Rejection | undefined {
   const { task } = spec;
-  const level = Math.max(levelForTask(task), routesOf(spec).length === 0 ? 1 : ROUTING_LEVEL);
+  const level = Math.max(levelForTask(task), routesOf(spec).length === 0 ? 1 : ROUTES.level);
   const load = new NodeLoad(node, []);
   return formatLevelFilter(level)?.refusals(load)[0] ?? rejectedByResources(load, task.reservations)[0];
 }

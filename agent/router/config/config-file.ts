@@ -9,9 +9,9 @@ import { HOLD_FILE, HOLD_SCRIPT } from "./hold.ts";
 import type { Plan } from "./plan.ts";
 import { backendRules, frontendRules } from "./rules.ts";
 import type { Ports, Settings } from "./settings.ts";
+import { JAIL } from "../types.ts";
 
 export const CONFIG_FILE = "haproxy.cfg";
-export const JAIL = "jail";
 /** For at least this long after a request, its backend's request rate is above zero. */
 export const RECENT_MS = 3_000;
 /** HAProxy gets a thread for every other CPU, because the node also runs tasks and each thread adds overhead. */

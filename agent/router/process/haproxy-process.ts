@@ -11,15 +11,13 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
-import type { HaproxyProcess } from "../types.ts";
 import { MASTER_SOCKET, type Processes, WORKER_SOCKET, parseProcesses, sendCommand } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
 import { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
+import { type HaproxyProcess, JAIL } from "../types.ts";
 
 /** The workers' user and group. Neither Debian nor systemd assigns this ID, and it fits a 16-bit user namespace. */
 export const WORKER_ID = 65_523;
-/** The workers' root directory, relative to HAProxy's working directory. */
-export const JAIL = "jail";
 
 /** A link to the binary. Restarts and reloads execute it, so they follow a change of --haproxy. */
 const PROGRAM = "./haproxy";

@@ -12,10 +12,11 @@ import {
   listLine,
   parseList,
 } from "../config/certificates.ts";
-import { CONFIG_FILE, JAIL } from "../config/config-file.ts";
+import { CONFIG_FILE } from "../config/config-file.ts";
 import { DASHBOARD_FILES } from "../config/dashboard.ts";
 import { HOLD_FILE, HOLD_SCRIPT } from "../config/hold.ts";
 import { MAP_NAMES, type Maps, mapFile } from "../config/maps.ts";
+import { JAIL } from "../types.ts";
 
 /** Skips files whose content it has written before. All have mode 0600. */
 export class ConfigFiles {

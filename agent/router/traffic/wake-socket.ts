@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { chmod, open, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { JAIL } from "../config/config-file.ts";
 import { WAKE_SOCKET } from "../config/hold.ts";
+import { JAIL } from "../types.ts";
 
 /** Returns a function that closes the socket. */
 export async function listenForWakes(directory: string, onWake: () => void): Promise<() => Promise<void>> {

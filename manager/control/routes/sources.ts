@@ -7,10 +7,12 @@ import { CertificateStatus_State } from "../../../proto/gen/routes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { certificateSource } from "../../../proto/model/routes/certificates.ts";
 import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
-import { checkOwnCertificate } from "../../certificates/own.ts";
+import { acmeOf } from "../../certificates/origin.ts";
+import { checkOwnCertificate, dashboardRoutes } from "../../certificates/own.ts";
 import { ACME_IS_OFF, certificateStatus } from "../../certificates/status.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
 import { claimsOn } from "./claims.ts";
@@ -38,17 +40,18 @@ export function checkSources(view: ReadTx, routed: Routed, before: readonly Rout
 
 /** Why a route that needs a certificate has no source for it. */
 export function sourceProblem(view: ReadTx, routed: Routed, route: RouteConfig): string | undefined {
-  if (route.tls === RouteConfig_Tls.ACME && view.clusters.all()[0]?.spec.acme?.agreeTos !== true) return ACME_IS_OFF;
+  if (route.tls === RouteConfig_Tls.ACME && acmeOf(view) === undefined) return ACME_IS_OFF;
   if (route.http !== RouteConfig_Http.REDIRECT) return undefined;
   const host = route.hosts.find((each) => !hasSource(view, routed, each));
   if (host === undefined) return undefined;
-  return `${routed.id === "" && route.port === 0 ? "the dashboard" : "http=redirect"} needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
+  const subject = dashboardRoutes(view).includes(route) ? "the dashboard" : "http=redirect";
+  return `${subject} needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
 }
 
 export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {
   const routes = routesOf(spec);
   if (routes.length === 0) return [];
-  const routed = { id: view.services.byName(spec.name).find(({ pendingDelete }) => !pendingDelete)?.id ?? "", routes };
+  const routed = { id: liveServiceNamed(view, spec.name)?.id ?? "", routes };
   const plain = routes
     .filter(({ tls }) => tls === RouteConfig_Tls.AUTO)
     .flatMap((route) => route.hosts.map((host) => certificateStatus(view, route, host, 0)))
@@ -63,7 +66,7 @@ export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readon
 }
 
 function hasSource(view: ReadTx, { id, routes }: Routed, host: string): boolean {
-  const acme = view.clusters.all()[0]?.spec.acme;
+  const acme = acmeOf(view);
   const others = claimsOn(view, host).flatMap(({ route, service }) => (service.id === id ? [] : [route]));
   return [...routes.filter(({ hosts }) => hosts.includes(host)), ...others].some(
     (route) => certificateSource(route, host, acme) !== RouteConfig_Tls.NONE,

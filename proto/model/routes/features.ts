@@ -2,7 +2,7 @@
 
 import type { Feature } from "../feature-finder.ts";
 
-/** Older nodes are never routers. */
+/** Older nodes are never routers, and get no routed tasks. */
 export const ROUTES: Feature = {
   level: 3,
   what: "a route",

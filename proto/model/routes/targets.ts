@@ -6,9 +6,6 @@ import type { RouteTarget } from "../../gen/route-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 import { routeName, routesOf } from "./routes.ts";
 
-/** The format level that routers and the nodes of routed tasks need. */
-export const ROUTING_LEVEL = 3;
-
 type Routed = Pick<ServiceSpec, "routes">;
 type Listener = Pick<RouteTarget, "port" | "protocol">;
 
