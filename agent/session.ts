@@ -307,7 +307,7 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
   const logins = { complete, updated: [] as NormalizedRegistryCredential[], removed: [] as string[] };
   let redis: Assignments["redis"] = complete ? undefined : "unchanged";
   for (const { action, item } of message.changes) {
-    if (item === undefined) continue;
+    if (item === undefined || item.$case === "volumeJob") continue;
     const isRemoved = action === AssignmentChange_Action.REMOVE;
     if (item.$case === "redisSetting") redis = isRemoved ? undefined : item.value;
     else if (isRemoved) (item.$case === "task" ? tasks : logins).removed.push(item.value.id);

@@ -2,6 +2,8 @@
 // name, the image and the replica count. Omitting a kind here is a compile error.
 
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
+import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
+import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import { RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import {
@@ -78,6 +80,22 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: { name, node: hostname, "node.id": nodeId },
     facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },
     details: { home: homeOf.join(" ") },
+  }),
+  volumeMove: ({ error, phase, sourceHostname, targetHostname, volumes }) => ({
+    type: "volume_move",
+    about: { name: volumes.join(" "), from: sourceHostname, to: targetHostname, reason: error },
+    facts: { state: enumValueName(VolumeMove_Phase, phase) },
+  }),
+  volumeJob: ({ nodeId, status, volume, work }, find) => ({
+    type: "volume_job",
+    about: { name: volume, work: work?.$case, ...onNode(nodeId, find), reason: status.error },
+    facts: { state: enumValueName(VolumeJobStatus_State, status.state) },
+  }),
+  backupDestination: ({ name }) => ({ type: "backup_destination", about: { name } }),
+  backupState: ({ destinationName, error, snapshotId, volume }) => ({
+    type: "backup",
+    about: { name: volume, destination: destinationName, reason: error },
+    facts: { state: error === "" ? "ok" : "failed", backup: snapshotId },
   }),
   service: ({ spec: { labels, mode, name, task }, updateStatus }) => ({
     type: "service",

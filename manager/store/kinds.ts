@@ -19,6 +19,16 @@ import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { User, UserCa } from "../../proto/gen/users.ts";
+import { BackupDestination, BackupState } from "../../proto/gen/backups.ts";
+import { VolumeJob } from "../../proto/gen/volume-jobs.ts";
+import { VolumeMove } from "../../proto/gen/volume-moves.ts";
+import {
+  type NormalizedBackupDestination,
+  type NormalizedBackupState,
+  type NormalizedVolumeJob,
+  type NormalizedVolumeMove,
+  normalizeVolumeJob,
+} from "../../proto/model/volume/objects.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
   type NormalizedAttachment,
@@ -81,6 +91,24 @@ interface Types {
   readonly volume: {
     readonly object: NormalizedVolumeCopy;
     readonly lookups: { readonly byName: string; readonly byNode: string };
+  };
+  readonly volumeMove: { readonly object: NormalizedVolumeMove; readonly lookups: { readonly bySource: string } };
+  readonly backupDestination: {
+    readonly object: NormalizedBackupDestination;
+    readonly lookups: {
+      /** Unique. */
+      readonly byName: string;
+    };
+  };
+  readonly backupState: { readonly object: NormalizedBackupState; readonly lookups: { readonly byVolume: string } };
+  readonly volumeJob: {
+    readonly object: NormalizedVolumeJob;
+    readonly lookups: {
+      readonly byVolume: string;
+      readonly byOwner: string;
+      readonly byNode: string;
+      readonly byPeer: string;
+    };
   };
   readonly service: {
     readonly object: NormalizedService;
@@ -197,6 +225,39 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     message: VolumeCopy,
     normalize: withMeta,
     lookups: { byName: by(({ name }) => name), byNode: by(({ nodeId }) => nodeId) },
+    secrets: {},
+  },
+  volumeMove: {
+    message: VolumeMove,
+    normalize: withMeta,
+    lookups: { bySource: by(({ sourceNodeId }) => sourceNodeId) },
+    secrets: {},
+  },
+  backupDestination: {
+    message: BackupDestination,
+    normalize: withMeta,
+    lookups: { byName: by(({ name }) => name) },
+    secrets: {
+      "repository.secretAccessKey": "never shown",
+      "repository.password": "never shown",
+      passphrase: "never shown",
+    },
+  },
+  backupState: {
+    message: BackupState,
+    normalize: withMeta,
+    lookups: { byVolume: by(({ volume }) => volume) },
+    secrets: {},
+  },
+  volumeJob: {
+    message: VolumeJob,
+    normalize: normalizeVolumeJob,
+    lookups: {
+      byVolume: by(({ volume }) => volume),
+      byOwner: by(({ ownerId }) => ownerId),
+      byNode: by(({ nodeId }) => nodeId),
+      byPeer: by(({ peerNodeId }) => peerNodeId),
+    },
     secrets: {},
   },
   service: {

@@ -23,6 +23,12 @@ export function savedTables(tables: Tables, saving: SaveMode): Iterable<Uint8Arr
 
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
   if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
+  if (kind === "backupDestination")
+    return rows.backupDestination.all().map(({ repository, ...rest }) => ({
+      ...rest,
+      passphrase: "",
+      repository: repository && { ...repository, password: "", secretAccessKey: "" },
+    }));
   // A restored cluster obtains new ones.
   if (kind === "certificate" || kind === "issuer") return [];
   if (kind !== "fileVersion") return rows[kind].all();

@@ -2,6 +2,7 @@
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
+import { VOLUME_FEATURES } from "./volume/features.ts";
 import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
@@ -304,6 +305,7 @@ export const FEATURES: readonly Feature[] = [
   RESTORE_HOLD,
   VOLUME_HOMES,
   VOLUME_POLICY,
+  ...VOLUME_FEATURES,
   NETWORK_ISOLATION,
   HOST_ANSWERS,
   LOCAL_IMAGE,

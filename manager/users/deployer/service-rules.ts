@@ -82,6 +82,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
   routes: checkRoutes,
+  backups: "any",
   autoscale: fields<AutoscalePolicy>({
     ...{ min: "any", max: "any", downDelayMs: "any", idleMs: "any" },
     ...{ requestsPerSecond: "any", nanoCpus: "any", memoryBytes: "any" },

@@ -2,7 +2,7 @@
 
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
-import type { VolumeCopy } from "../../../proto/gen/volumes.ts";
+import type { VolumeActivation, VolumeCopy, VolumeDisk } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Mask, maskOf } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
@@ -26,7 +26,12 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
 
 export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.NodeDescription>()(
   ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown"],
-  { platform, resources, dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}) },
+  {
+    platform,
+    resources,
+    dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
+    volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),
+  },
 );
 
 export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(["id", "role", "certExpiresAtMs", "ingressAddresses"], {
@@ -50,7 +55,14 @@ export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
 
 export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   ["id", "name", "nodeId", "hostname", "homeOf", "hasData", "stale", "shared", "reported", "missing"],
-  { meta },
+  {
+    meta,
+    disk: maskOf<VolumeDisk>()(
+      ["state", "lineage", "epoch", "capacityBytes", "replicas", "replicaIntervalMs", "replicatedAtMs"],
+      {},
+    ),
+    activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite"], {}),
+  },
 );
 
 export const deployment: Mask<Deployment> = maskOf<Deployment>()(

@@ -1,6 +1,7 @@
 // What viewers see of specifications.
 
 import { never } from "../../../proto/base/assert.ts";
+import type { BackupRetention, BackupSchedule, BackupSchedules } from "../../../proto/gen/backup-specs.ts";
 import type { RouteList } from "../../../proto/gen/route-specs.ts";
 import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
@@ -75,6 +76,13 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
     dockerForm: omitted,
     routes: maskOf<RouteList>()([], { routes: each(routeConfig) }),
     autoscale: autoscalePolicy,
+    backups: maskOf<BackupSchedules>()([], {
+      schedules: each(
+        maskOf<BackupSchedule>()(["volume", "destination", "cron"], {
+          keep: maskOf<BackupRetention>()(["last", "hourly", "daily", "weekly", "monthly", "yearly"], {}),
+        }),
+      ),
+    }),
   },
 );
 
@@ -88,7 +96,7 @@ export const networkSpec: Mask<Specs.NetworkSpec> = maskOf<Specs.NetworkSpec>()(
 );
 
 export const nodeSpec: Mask<Specs.NodeSpec> = maskOf<Specs.NodeSpec>()(
-  ["name", "labels", "role", "availability", "drainForce"],
+  ["name", "labels", "role", "availability", "drainForce", "drainMovesVolumes"],
   {},
 );
 

@@ -13,6 +13,7 @@ import { logConfig } from "./container.ts";
 import * as objects from "./objects.ts";
 import { serviceSpec } from "./specs.ts";
 import { revision, service, task } from "./tasks.ts";
+import { backupState, volumeJob, volumeMove } from "./volumes.ts";
 
 export interface Reader {
   readonly user: NormalizedUser;
@@ -33,6 +34,10 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   secret: objects.file,
   config: objects.file,
   volume: objects.volume,
+  volumeMove,
+  volumeJob,
+  backupState,
+  backupDestination: ADMINS_ONLY,
   service: visibleService,
   task: visibleTask,
   revision: (object, { user }) => (owns(user, object.spec?.labels) ? object : revision(object)),

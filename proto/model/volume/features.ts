@@ -1,0 +1,26 @@
+// The stored features of volume moves, replicas and backups. proto/model/features.ts lists them with the others.
+
+import type { Feature } from "../feature-finder.ts";
+
+export const VOLUME_SUPPORT: Feature = {
+  level: 3,
+  what: "a node's support for volumes",
+  fields: ["Node.description.volumeSupport?"],
+  otherwise: "leave out at first",
+};
+
+export const VOLUME_JOBS: Feature = {
+  level: 3,
+  what: "moving, replicating or restoring a volume",
+  fields: ["VolumeJob", "VolumeMove", "Node.spec.drainMovesVolumes?"],
+  otherwise: "refuse",
+};
+
+export const BACKUPS: Feature = {
+  level: 3,
+  what: "a backup destination or schedule",
+  fields: ["BackupDestination", "BackupState", "ServiceSpec.backups?"],
+  otherwise: "refuse",
+};
+
+export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, VOLUME_JOBS, BACKUPS];
