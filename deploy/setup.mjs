@@ -27,8 +27,10 @@ const STAMPS = join(ROOT, "node_modules/.cache/tsswarm");
 const HAPROXY_WRAPPER = "deploy/packaging/haproxy/wrapper.sh";
 
 const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
+/** The programs that move, back up and replicate volumes. */
+const VOLUME_ENGINES = ["rsync", "restic", "btrfs-progs"];
 /** A lab needs more than the daemon: it links nodes with iproute2 and partitions them with nft. */
-const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
+const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux", ...VOLUME_ENGINES];
 const TEST = [...RUN, "redis-tools", "git", "openssl", "xz-utils"];
 /** What `npm run package -- --arch arm64` needs on amd64. */
 const CROSS = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"];
@@ -48,6 +50,7 @@ const PACKAGES = {
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk"],
   stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
+  volumes: [...TEST, "fuse3", "attr", "acl", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
     "qemu-system-x86",
@@ -58,7 +61,17 @@ const PACKAGES = {
     "openssh-client",
     ...POSTGRES_LIBRARIES,
   ],
-  bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk", ...BROWSER],
+  bench: [
+    ...RUN,
+    "crun",
+    "etcd-server",
+    "iperf3",
+    "nginx-light",
+    "wrk",
+    "openssh-client",
+    ...BROWSER,
+    ...POSTGRES_LIBRARIES,
+  ],
 };
 
 /** Profiles that run no containers, so they need neither root nor kernel features. */
@@ -88,6 +101,7 @@ const UNPACKED = {
   pebble: ["pebble"],
   "pebble-ari": ["pebble"],
   caddy: ["caddy"],
+  sshd: ["openssh-server", "libwrap0"],
   prometheus: ["prometheus"],
   postgresql: ["postgresql-15", "postgresql-client-15"],
   etcd: ["etcd-server", "etcd-client"],
@@ -109,14 +123,16 @@ const TOOLS = {
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
+  volumes: ["postgresql", "registry-tools"],
   vm: ["postgresql"],
-  bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble"],
+  bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble", "postgresql", "sshd"],
 };
 
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
   images: { dir: "buildx", name: "docker-buildx", version: "0.34.1" },
   docker: { dir: "traefik", name: "traefik", version: "3.7.1" },
+  volumes: { dir: "rclone", name: "rclone", version: "1.73.3" },
 };
 
 /** The last line overrides flags inherited from an npm that runs "prepare": `npm pack --dry-run`, `npm install --global`. */

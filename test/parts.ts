@@ -279,6 +279,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "volumes",
+    patterns: ["test/volumes/**/*.test.ts"],
+    flags: oneByOne(900_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "vm",
     patterns: ["test/vm/**/*.test.ts"],
     flags: oneByOne(3_600_000),
