@@ -1,0 +1,81 @@
+// What the leader needs from a restic repository. The daemon gives the manager an implementation.
+
+import { isSwarmError } from "../../base/errors.ts";
+import type { BackupRepository, BackupRetention } from "../../gen/backup-specs.ts";
+
+/** One backup. Every node can write to the repository, so the text is validated but not authenticated. */
+export interface StoredBackup {
+  /** restic's full snapshot ID. */
+  readonly id: string;
+  readonly kind: "cluster" | "volume";
+  readonly createdAtMs: number;
+  /** The volume's name, or "" for the cluster's state. */
+  readonly volume: string;
+  /** The stack of the volume, or "". */
+  readonly stack: string;
+  /** The host name of the node that made it. */
+  readonly node: string;
+  readonly clusterId: string;
+  /** As in BackupRepository. */
+  readonly series: string;
+  /** The total length of the files. */
+  readonly sizeBytes: number;
+  /** The number of files, directories and links. 0 means that the volume was empty. */
+  readonly entries: number;
+  /** The volume's `size` option, or 0. */
+  readonly capacityBytes: number;
+}
+
+export interface BackupListing {
+  /** Newest first. */
+  readonly backups: readonly StoredBackup[];
+  /** Older backups were left out. */
+  readonly isTruncated: boolean;
+}
+
+export interface SealedState {
+  readonly clusterId: string;
+  readonly node: string;
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+/**
+ * Every call runs restic, so it takes about a second, and fails in bounded time with a SwarmError that names the fix
+ * and contains no secret. Only the leader calls `forget` and `prune`. They need the repository to themselves, and throw
+ * an error that satisfies `isRepositoryBusy` while anything else writes to it.
+ */
+export interface Repositories {
+  /**
+   * Opens the repository with the passphrase, or creates it in an empty location. Returns `repository` completed with
+   * a key for the nodes, the repository's ID and a series. Those that it already has are kept if they are still valid,
+   * so this also verifies new credentials. A `repositoryId` must match, and prevents creation.
+   */
+  connect(repository: BackupRepository, passphrase: string, signal: AbortSignal): Promise<BackupRepository>;
+  /** Removes the key `repository.password`. Does nothing if it is gone. */
+  removeKey(repository: BackupRepository, passphrase: string, signal: AbortSignal): Promise<void>;
+  /** Lists the backups of all clusters. `volume` is a name, "" for the cluster's state, or undefined for both. */
+  list(repository: BackupRepository, volume: string | undefined, signal: AbortSignal): Promise<BackupListing>;
+  /**
+   * Applies retention to the backups of one volume ("" for the cluster's state) in `repository.series`, and returns how
+   * many it removed. Backups of an empty volume never displace others. A retention without rules keeps everything.
+   */
+  forget(repository: BackupRepository, rule: RetentionRule, signal: AbortSignal): Promise<number>;
+  /** Frees the space of removed backups. Backups wait for it, so call it at most daily. */
+  prune(repository: BackupRepository, signal: AbortSignal): Promise<void>;
+  storeState(repository: BackupRepository, state: SealedState, signal: AbortSignal): Promise<StoredState>;
+  fetchState(repository: BackupRepository, id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
+
+export interface RetentionRule {
+  readonly volume: string;
+  readonly keep: BackupRetention;
+}
+
+export type StoredState = Pick<StoredBackup, "id" | "sizeBytes">;
+
+export const REPOSITORY_BUSY: Readonly<Record<string, string>> = { repository: "busy" };
+
+/** Whether the call failed only because of another process's lock, so that it can be repeated later. */
+export function isRepositoryBusy(error: unknown): boolean {
+  return isSwarmError(error, "Unavailable") && error.details["repository"] === REPOSITORY_BUSY["repository"];
+}
