@@ -378,6 +378,7 @@ export class Manager implements GroupManager {
           verifyImage: this.#options.verifyImage,
           alerts: this.alerts,
           acmeHttp: this.#options.acmeHttp,
+          repositories: this.#options.repositories,
           advertiseAddr,
           redis,
           clock,

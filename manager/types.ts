@@ -19,6 +19,7 @@ import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./rpc/network.ts";
 import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
+import type { Repositories } from "../proto/model/volume/repository.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { DashboardRoute } from "./routing/dashboard-route.ts";
@@ -41,6 +42,8 @@ export interface GroupManagerOptions {
   readonly acmeHttp?: AcmeHttp | undefined;
   /** If unset, deployers cannot run images from registries. */
   readonly verifyImage?: VerifyImage | undefined;
+  /** If unset, backup destinations cannot be used. */
+  readonly repositories?: Repositories | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

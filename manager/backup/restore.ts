@@ -72,6 +72,7 @@ export async function restoreGroup(
   });
   await endDeployments(draft);
   await suspendRestoredUsers(draft);
+  await beginNewSeries(draft, random);
   await dropEarlierHold(draft);
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
@@ -97,6 +98,17 @@ async function endDeployments(draft: Store): Promise<void> {
   for (const deployment of draft.view().deployments.all())
     if (!hasEnded(deployment) && deployment.state !== DeploymentState.STORING)
       await draft.update((tx) => tx.deployments.update({ ...deployment, state: DeploymentState.FAILED, reason }));
+}
+
+/**
+ * Puts the existing backups out of retention's reach. They may be the only copy of the volumes, and the cluster that
+ * made them may still be running.
+ */
+async function beginNewSeries(draft: Store, random: Random): Promise<void> {
+  for (const destination of draft.view().backupDestinations.all()) {
+    const repository = destination.repository && { ...destination.repository, series: random.id() };
+    await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository }));
+  }
 }
 
 function savedStore(clock: Clock, { index, state }: Backup): Store {

@@ -10,6 +10,7 @@ import type { NodeCaService } from "../../proto/gen/ca.ts";
 import type { RaftMembershipService } from "../../proto/gen/raft.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
+import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { Advisor } from "../autoscale/advisor.ts";
@@ -54,6 +55,7 @@ export interface LeaderServicesOptions {
   readonly alerts?: Alerts | undefined;
   readonly acmeHttp?: AcmeHttp | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
+  readonly repositories?: Repositories | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
