@@ -13,6 +13,25 @@ export interface VolumeRecord {
   readonly createdAtMs: number;
   /** The container with which the volume is removed, or empty if there is none. */
   readonly containerId: string;
+  /** The plugin that stores it. Absent for the local driver. */
+  readonly driver?: string;
+  /** Absent until the volume is first sealed, activated or retired. Read it with `copyOf`. */
+  readonly copy?: CopyState;
+}
+
+/** The durable part of VolumeDisk. */
+export interface CopyState {
+  readonly state: "active" | "replica" | "retired" | "sealed";
+  readonly lineage: string;
+  readonly epoch: number;
+  /** It was retired with writes that the newer copy may lack. */
+  readonly diverged?: boolean;
+  /** The epoch of the copy that it was retired for. */
+  readonly newerEpoch?: number;
+}
+
+export function copyOf({ copy }: VolumeRecord): CopyState {
+  return copy ?? { state: "active", lineage: "", epoch: 0 };
 }
 
 /** The subdirectory that containers mount. */

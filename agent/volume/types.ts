@@ -1,7 +1,15 @@
 // The interfaces between a node's volumes, the storage behind them, and the jobs that copy them.
 
 import type { Duplex } from "node:stream";
-import type { VolumeJob, VolumeJobAssignment, VolumeJobStatus } from "../../proto/gen/volume-jobs.ts";
+import type {
+  ActivateWork,
+  RetireWork,
+  VolumeJob,
+  VolumeJobAssignment,
+  VolumeJobStatus,
+} from "../../proto/gen/volume-jobs.ts";
+import type { VolumeDisk } from "../../proto/gen/volumes.ts";
+import type { CopyState, VolumeRecord } from "./record.ts";
 
 export type JobProgress = Partial<Pick<VolumeJobStatus, "doneBytes" | "error" | "totalBytes">>;
 export type JobResult = Partial<Pick<VolumeJobStatus, "doneBytes" | "snapshotId" | "totalBytes" | "warnings">>;
@@ -25,3 +33,93 @@ export interface JobHandler {
 
 /** Calls `read` with a directory that holds the volume as it was at one instant, and removes it afterwards. */
 export type WithSnapshot = <T>(name: string, read: (dir: string) => Promise<T>, signal: AbortSignal) => Promise<T>;
+
+/** A volume, or a staged copy, and its directory. `<path>/_data` is what containers mount. */
+export interface StoredVolume {
+  readonly record: VolumeRecord;
+  readonly path: string;
+}
+
+/**
+ * The storage behind one kind of volume. Every method must be idempotent, because a crash repeats it. All but the last
+ * three are called under the volume's lock.
+ */
+export interface VolumeBackend {
+  /** Whether `_data` is a mount point. */
+  readonly isMounted: boolean;
+  /**
+   * Validates the options and adds its files to a new directory, which is then renamed. It leaves nothing mounted. Not
+   * called for staged copies.
+   */
+  readonly create: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Makes `_data` usable, for each container that is created. The copy is active. */
+  readonly mount: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** No container needs `_data` any more. Also called at startup for each unused volume. */
+  readonly unmount: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Gives up every mount and device, but no data, before the directory is renamed or deleted. Also for staged copies. */
+  readonly detach: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Deletes data that is stored outside the directory. */
+  readonly remove?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Prepares a copy, or a complete staged copy, to become active. The record still has the previous state. */
+  readonly activate?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** The record says "retired", and no container is running on the copy. */
+  readonly retire?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** The space that removing the volume frees. */
+  readonly sizeBytes: (volume: StoredVolume, signal: AbortSignal) => Promise<number>;
+  /** Called every few seconds until it is true. */
+  readonly hasData: (volume: StoredVolume) => Promise<boolean>;
+  /** Extra fields for the report, every few seconds. Raise `LocalVolumes.changed` to report a change sooner. */
+  readonly describe?: (volume: StoredVolume) => Promise<Partial<VolumeDisk>>;
+}
+
+export type VolumeTemplate = Pick<VolumeRecord, "labels" | "name" | "options">;
+
+/** A volume while its lock is held. */
+export interface LockedVolume {
+  /** Undefined if it does not exist. */
+  readonly volume: StoredVolume | undefined;
+  /** Names of the containers that are running on it, or are created and about to start. */
+  readonly running: readonly string[];
+  /** Replaces the record durably, and reports it. */
+  readonly save: (record: VolumeRecord) => Promise<StoredVolume>;
+  /** Creates the volume, which must not exist, in the given state. */
+  readonly create: (template: VolumeTemplate, copy: CopyState) => Promise<StoredVolume>;
+}
+
+/** `LocalVolumes.copies`: this node's copies, for jobs. */
+export interface VolumeCopies {
+  /** Throws NotFound. */
+  readonly find: (name: string) => StoredVolume;
+  /** Runs `action` under the volume's lock. Containers wait for it, so keep it short. */
+  readonly locked: <T>(name: string, action: (locked: LockedVolume) => Promise<T>, signal: AbortSignal) => Promise<T>;
+  /** Keeps the volume from being removed or replaced while `use` runs. `reason` is such as "a backup". Throws NotFound. */
+  readonly pinned: <T>(
+    pin: { readonly name: string; readonly reason: string },
+    use: (volume: StoredVolume) => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T>;
+  /** Durably forbids mounting. Fails on another epoch, or while a container is running on it or about to start. */
+  readonly seal: (name: string, epoch: number, signal: AbortSignal) => Promise<StoredVolume>;
+  /** Throws FailedPrecondition if a staged copy could not replace what is here. An empty `lineage` matches no copy. */
+  readonly checkReplaceable: (name: string, by: Pick<ActivateWork, "lineage" | "overwrite">) => Promise<void>;
+  readonly activate: (name: string, work: ActivateWork, signal: AbortSignal) => Promise<void>;
+  readonly retire: (name: string, work: RetireWork, signal: AbortSignal) => Promise<void>;
+}
+
+/** `LocalVolumes.staging`: copies that are being received. They survive restarts, and containers cannot see them. */
+export interface VolumeStaging {
+  /** Creates a directory with the record and an empty `_data`, or returns the existing one. It is then incomplete. */
+  readonly staged: (id: string, template: VolumeTemplate) => Promise<StoredVolume>;
+  /**
+   * Durably allows activation. The caller has synced the data. With `inPlace`, the data went into the node's replica or
+   * retired copy, which is activated instead.
+   */
+  readonly complete: (id: string, options?: { readonly inPlace: boolean }) => Promise<void>;
+  readonly isComplete: (id: string) => Promise<boolean>;
+  /** Deletes all other staged copies. Nothing may be writing to them. */
+  readonly keepOnly: (ids: ReadonlySet<string>, signal: AbortSignal) => Promise<void>;
+  /** Throws ResourceExhausted if that many more bytes would leave the disk nearly full. `what` is such as "volume db". */
+  readonly checkSpace: (needBytes: number, what: string) => Promise<void>;
+  /** A new path on the same disk. Whatever is left there is deleted when the daemon starts. */
+  readonly temporary: () => string;
+}
