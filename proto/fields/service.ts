@@ -59,7 +59,7 @@ const SERVICE_ROWS = {
   },
   endpoint: "nested",
   routes: { flag: "custom", docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
-  backups: { flag: "custom", docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
+  backups: { flag: null, docker: "custom", outputOnly: true, compose: "custom", pretty: "custom" },
   autoscale: {
     type: "autoscalePolicy",
     flag: "--autoscale <string>",

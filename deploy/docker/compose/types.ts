@@ -155,7 +155,13 @@ export type Resource = Mapping<{
   driver_opts: Named<string>;
 }>;
 
-export type Volume = Resource;
+export type Volume = Resource & Mapping<{ "x-tsswarm": VolumeExtension }>;
+export type VolumeExtension = Mapping<{ backup: readonly VolumeBackup[] }>;
+export type VolumeBackup = Mapping<{
+  destination: string;
+  schedule: string;
+  keep: Mapping<Record<"last" | "hourly" | "daily" | "weekly" | "monthly" | "yearly", number>>;
+}>;
 export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;
 export type Network = Resource &
   Mapping<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;

@@ -22,6 +22,7 @@ import {
   type Resources,
   type UpdateConfig,
 } from "../../../proto/gen/specs.ts";
+import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { AutoscalePolicy } from "../../../proto/gen/route-specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
@@ -32,6 +33,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import { swapOf } from "../../../proto/model/task/swap.ts";
 import { setsVolumePolicy } from "../../../proto/model/volume/policy.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { messageJson } from "./field-json.ts";
 import { referencesJson } from "./file-references.ts";
@@ -77,6 +79,7 @@ export function serviceSpecJson(spec: NormalizedServiceSpec): Json {
     autoscale: spec.autoscale === undefined ? {} : { Autoscale: autoscaleJson(spec.autoscale) },
     endpoint: { EndpointSpec: endpointSpecJson(spec.endpoint) },
     routes: compact({ Routes: routesOf(spec).map(routeJson) }),
+    backups: compact({ Backups: backupSchedulesOf(spec).map(backupJson) }),
   });
 }
 
@@ -153,6 +156,15 @@ function autoscaleJson(policy: AutoscalePolicy): Json {
       Idle: idleMs * NS_PER_MS,
     }),
   };
+}
+
+/** A tsswarm extension. */
+function backupJson({ cron, destination, keep, volume }: BackupSchedule): Json {
+  const schedule = { Volume: volume, Destination: destination, Schedule: cron };
+  if (keep === undefined) return schedule;
+  const { daily, hourly, last, monthly, weekly, yearly } = keep;
+  const Keep = compact({ Last: last, Hourly: hourly, Daily: daily, Weekly: weekly, Monthly: monthly, Yearly: yearly });
+  return { ...schedule, Keep };
 }
 
 function containerJson(container: ContainerSpec): Json {

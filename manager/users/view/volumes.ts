@@ -32,5 +32,5 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     ...(["id", "volume", "destinationId", "destinationName", "dueAtMs", "startedAtMs", "succeededAtMs"] as const),
     ...(["snapshotId", "sizeBytes", "failedAtMs"] as const),
   ],
-  { meta, error: progressText, warnings: () => [] },
+  { meta, error: progressText, cleanupError: progressText, warnings: () => [] },
 );

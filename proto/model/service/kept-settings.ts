@@ -6,16 +6,18 @@ import { RouterConfig } from "../../gen/route-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 import { mergeVolumePolicy } from "../volume/policy.ts";
 
-type Kept = Pick<ServiceSpec, "onVolumeUnavailable" | "routes" | "autoscale">;
+type Kept = Pick<ServiceSpec, "onVolumeUnavailable" | "routes" | "autoscale" | "backups">;
 
 /** Returns the service spec to store. */
 export function withKeptSettings<T extends Kept>(requested: T, before: Kept | undefined): T {
   const routes = requested.routes ?? before?.routes;
   const autoscale = requested.autoscale ?? before?.autoscale;
+  const backups = requested.backups ?? before?.backups;
   return {
     ...mergeVolumePolicy(requested, before),
     routes: routes?.routes.length === 0 ? undefined : routes,
     autoscale: autoscale?.max === 0 ? undefined : autoscale,
+    backups: backups?.schedules.length === 0 ? undefined : backups,
   };
 }
 

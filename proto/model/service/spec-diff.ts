@@ -22,6 +22,7 @@ import { imageWithDigest, shortImageName } from "../image/service-image.ts";
 import { routesOf } from "../routes/routes.ts";
 import { printRoute } from "../routes/text.ts";
 import { describeSeccomp } from "../task/seccomp.ts";
+import { backupSchedulesOf, printBackupSchedule } from "../volume/backup-schedule.ts";
 import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
 
@@ -94,7 +95,15 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
   const routes = routesOf(spec).map(printRoute);
-  return { ...normalized, task, routes, mode: modeOf(normalized), [normalized.mode.$case]: normalized.mode.value };
+  const backups = backupSchedulesOf(spec).map(printBackupSchedule);
+  return {
+    ...normalized,
+    task,
+    routes,
+    backups,
+    mode: modeOf(normalized),
+    [normalized.mode.$case]: normalized.mode.value,
+  };
 }
 
 /** Drops fields that are empty, false or zero. */

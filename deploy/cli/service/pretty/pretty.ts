@@ -22,6 +22,7 @@ import {
 } from "../../../../proto/model/service/update-plan.ts";
 import { scalingText } from "../../../../proto/model/service/autoscale.ts";
 import { setsVolumePolicy } from "../../../../proto/model/volume/policy.ts";
+import { backupSchedulesOf, printBackupSchedule } from "../../../../proto/model/volume/backup-schedule.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../../proto/model/routes/text.ts";
 import { labelTexts } from "../../format/labels.ts";
@@ -56,6 +57,7 @@ export function serviceSections(service: NormalizedService, nowMs: number, clust
     autoscale: autoscaleSections(service, nowMs),
     endpoint: endpointSections(service),
     routes: [["Routes", routesOf(spec).map(printRoute)]],
+    backups: [["Backups", backupSchedulesOf(spec).map(printBackupSchedule)]],
   });
   const order =
     "name labels mode autoscale placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";

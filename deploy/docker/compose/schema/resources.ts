@@ -4,7 +4,19 @@
 import { mapNamed } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
 import type { FileObject, Network, Resource, Volume } from "../types.ts";
-import { type Field, type Reader, composeOnly, extension, fields, list, member, located, fieldError } from "./field.ts";
+import { volumeExtension } from "./backups.ts";
+import {
+  type Field,
+  type Reader,
+  composeOnly,
+  extension,
+  fields,
+  list,
+  member,
+  located,
+  fieldError,
+  orNull,
+} from "./field.ts";
 import { anything, flag, labels, options, ignoredKey, size, text } from "./values.ts";
 
 const oldExternal = fields({ name: text });
@@ -35,7 +47,9 @@ function networkOrVolume(read: Reader<Network>): Reader<Network> {
   return (field) => {
     const found: Network = field.node.kind === "null" ? located(field, {}) : resource(read)(field);
     if (found.external === true || field.reading.dialect === "compose") return found;
-    return mapNamed<unknown, unknown>(found, (value, key) => (/^x-(?!cluster-spec$)/.test(key) ? undefined : value));
+    return mapNamed<unknown, unknown>(found, (value, key) =>
+      /^x-(?!(cluster-spec|tsswarm)$)/.test(key) ? undefined : value,
+    );
   };
 }
 
@@ -83,6 +97,7 @@ const VOLUME = {
   external,
   labels,
   "x-cluster-spec": fields(CLUSTER_VOLUME, ignoredKey),
+  "x-tsswarm": orNull(volumeExtension),
 };
 const anyVolume = networkOrVolume(fields(VOLUME, extensions));
 

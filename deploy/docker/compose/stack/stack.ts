@@ -12,6 +12,7 @@ import { Notes } from "../notes.ts";
 import { sortedBy } from "../location.ts";
 import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
+import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
 import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
@@ -69,7 +70,7 @@ export function stackOf(
       withheldPrivileges(service, allow),
     ]),
   );
-  const spec = createMessage(StackSpec, { name, services, networks, ...files });
+  const spec = createMessage(StackSpec, { name, services: withBackups(services, scope), networks, ...files });
   return { spec, builds, notes: scope.notes.lines(), withheld };
 }
 
@@ -100,6 +101,8 @@ function serviceSpec(
     endpoint: endpointOf(service, scope),
     autoscale: autoscaleOf(service),
     routes: routeListOf(service, scope),
+    // Always set, for the same reason. `withBackups` adds the schedules.
+    backups: { schedules: [] },
     ...updatesOf(isJob ? {} : service),
   });
   return withExtension(normalizeServiceSpec(spec), service, scope);

@@ -1,0 +1,58 @@
+// The rules of a backup schedule that the managers and the front ends share: when it is due, what it keeps, and which
+// volumes of a service can have one.
+
+import type { UnixMs } from "../../base/clock.ts";
+import { SwarmError } from "../../base/errors.ts";
+import type { BackupRetention, BackupSchedule } from "../../gen/backup-specs.ts";
+import { type Mount, Mount_Type, type ServiceSpec } from "../../gen/specs.ts";
+import { parseCron } from "../../parse/cron.ts";
+import type { NormalizedServiceSpec } from "../objects.ts";
+import { nextRun } from "../service/cron-next.ts";
+import { isGlobal, isJob } from "../service/mode.ts";
+import { isPerNode, isPerSlot, isSingleReplica, storageKindOf } from "./storage.ts";
+
+export const KEEP_RULES = ["last", "hourly", "daily", "weekly", "monthly", "yearly"] as const;
+
+export function backupSchedulesOf({ backups }: Pick<ServiceSpec, "backups">): readonly BackupSchedule[] {
+  return backups?.schedules ?? [];
+}
+
+/** The first run after `after`, in UTC. Throws InvalidArgument. */
+export function nextBackupAtMs(cron: string, after: UnixMs): UnixMs {
+  const next = nextRun(parseCron(cron), { offset: () => 0, after });
+  if (next === undefined) throw new SwarmError("InvalidArgument", `invalid schedule "${cron}": it matches no date`);
+  return next;
+}
+
+/** A retention without any rule keeps every backup, like an absent one. */
+export function effectiveRetention(keep: BackupRetention | undefined): BackupRetention | undefined {
+  return KEEP_RULES.some((rule) => (keep?.[rule] ?? 0) > 0) ? keep : undefined;
+}
+
+/** For example "7 daily, 4 weekly", or "all". */
+export function printRetention(keep: BackupRetention | undefined): string {
+  const rules = KEEP_RULES.filter((rule) => (keep?.[rule] ?? 0) > 0);
+  const texts = rules.map((rule) => (rule === "last" ? `last ${keep?.last}` : `${keep?.[rule]} ${rule}`));
+  return texts.length === 0 ? "all" : texts.join(", ");
+}
+
+export function printBackupSchedule({ cron, destination, keep, volume }: BackupSchedule): string {
+  return `${volume} to ${destination} at "${cron}", keeping ${printRetention(keep)}`;
+}
+
+/** Says why the service cannot schedule backups of the volume with this mount source. Undefined if it can. */
+export function unschedulableReason(spec: NormalizedServiceSpec, source: string): string | undefined {
+  const mounts = spec.task.container.mounts.filter((each) => each.type === Mount_Type.VOLUME && each.source === source);
+  const mount = mounts.find(({ readOnly }) => !readOnly) ?? mounts[0];
+  return mount === undefined ? "the service does not mount it" : mountReason(spec, mount);
+}
+
+/** Only a volume with a home has one copy that is known to hold the service's data. */
+function mountReason(spec: NormalizedServiceSpec, mount: Mount): string | undefined {
+  if (storageKindOf(mount) !== "local") return "it is not a named volume in a directory of the node";
+  if (mount.readOnly) return "the service mounts it read-only";
+  if (isJob(spec)) return "the service is a job";
+  if (isGlobal(spec) || isPerNode(mount)) return "each node has its own copy of it";
+  if (isSingleReplica(spec) || isPerSlot(mount)) return undefined;
+  return "the service's replicas have one copy of it on each node; use one replica, or put {{.Task.Slot}} in its name";
+}
