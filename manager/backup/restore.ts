@@ -7,6 +7,7 @@ import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { newId } from "../../proto/model/ids.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
@@ -106,7 +107,7 @@ async function endDeployments(draft: Store): Promise<void> {
  */
 async function beginNewSeries(draft: Store, random: Random): Promise<void> {
   for (const destination of draft.view().backupDestinations.all()) {
-    const repository = destination.repository && { ...destination.repository, series: random.id() };
+    const repository = destination.repository && { ...destination.repository, series: newId(random) };
     await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository }));
   }
 }
