@@ -2,6 +2,7 @@
 // to requests.
 
 import { invalid } from "../../base/errors.ts";
+import { SIZED_OPTIONS, sizedOptions } from "./sized.ts";
 
 /** The only driver. */
 export const VOLUME_DRIVER = "local";
@@ -27,7 +28,7 @@ const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
 const TYPE = /^[a-z0-9][a-z0-9._-]{0,31}$/;
 /** The kernel accepts one page. */
 const OPTION_LENGTH_MAX = 4_095;
-const OPTIONS: readonly string[] = ["type", "device", "o"];
+const OPTIONS: readonly string[] = ["type", "device", "o", ...SIZED_OPTIONS];
 
 export const MS_RDONLY = 1;
 const MS_BIND = 1 << 12;
@@ -76,15 +77,17 @@ export function checkVolumeDriver(driver: string): void {
     );
 }
 
-/** Returns what to mount, or undefined for a plain directory. Throws InvalidArgument for invalid options. */
+/**
+ * Returns what to mount, or undefined for a plain directory or a volume with a size. Throws InvalidArgument for invalid
+ * options.
+ */
 export function volumeMount(options: Readonly<Record<string, string>>): VolumeMount | undefined {
   const keys = Object.keys(options);
   if (keys.length === 0) return undefined;
-  if (keys.includes("size"))
-    throw invalid("volume quotas are not supported: to limit the size, use type=tmpfs, device=tmpfs and o=size=SIZE");
   const unknown = keys.find((key) => !OPTIONS.includes(key));
   if (unknown !== undefined)
     throw invalid(`invalid option: ${JSON.stringify(unknown)}; valid volume options are ${OPTIONS.join(", ")}`);
+  if (sizedOptions(options) !== undefined) return undefined;
   const { type = "", device = "", o = "" } = options;
   if (device === "") throw invalid('missing required option: "device"');
   if (type === "") throw invalid('missing required option: "type"');

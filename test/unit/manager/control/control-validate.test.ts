@@ -139,7 +139,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeDriver: "x" }), /volume driver "x" not found/],
   [
     mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { size: "1m" } }),
-    /quotas are not supported: .* use type=tmpfs/,
+    /invalid option size "1m": .*from 128MiB to 15TiB/,
   ],
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { type: "nfs" } }), /required option: "device"/],
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeSubpath: "a/../.." }), /path in the volume, without "\.\."/],

@@ -1,0 +1,79 @@
+// Parses the local driver's options `size`, `replicas` and `replica-interval`. A volume with a size is a btrfs file
+// system in a preallocated file.
+
+import { invalid, unlessInvalid } from "../../base/errors.ts";
+import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
+import { type Mount, Mount_Type } from "../../gen/specs.ts";
+
+type Options = Readonly<Record<string, string>>;
+
+export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval"];
+
+/** A little more than mkfs.btrfs needs. */
+export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
+/** Just under the largest file that ext4 can hold. */
+export const CAPACITY_BYTES_MAX: number = 15 * 2 ** 40;
+export const REPLICAS_MAX = 5;
+export const REPLICA_INTERVAL_DEFAULT_MS = 60_000;
+export const REPLICA_INTERVAL_MIN_MS = 10_000;
+export const REPLICA_INTERVAL_MAX_MS = 86_400_000;
+
+/** The field names are those of VolumeDisk. */
+export interface SizedOptions {
+  readonly capacityBytes: number;
+  /** Includes the home, so 1 means that it is not replicated. */
+  readonly replicas: number;
+  readonly replicaIntervalMs: number;
+}
+
+/** Returns undefined if none of the options is set. Throws InvalidArgument for invalid ones. */
+export function sizedOptions(options: Options): SizedOptions | undefined {
+  const keys = Object.keys(options);
+  const given = keys.find((key) => SIZED_OPTIONS.includes(key));
+  if (given === undefined) return undefined;
+  const other = keys.find((key) => !SIZED_OPTIONS.includes(key));
+  if (other !== undefined)
+    throw invalid(
+      `option ${given} cannot be combined with ${JSON.stringify(other.slice(0, 80))}: a volume with a size accepts only ${SIZED_OPTIONS.join(", ")}; to limit a tmpfs, use o=size=SIZE`,
+    );
+  const { size, replicas, "replica-interval": interval } = options;
+  if (size === undefined) throw invalid(`option ${given} needs the option size, such as size=10G`);
+  if (interval !== undefined && replicas === undefined)
+    throw invalid("option replica-interval needs the option replicas, such as replicas=2");
+  return {
+    capacityBytes: parseCapacity(size),
+    replicas: replicas === undefined ? 1 : parseReplicas(replicas),
+    replicaIntervalMs: interval === undefined ? REPLICA_INTERVAL_DEFAULT_MS : parseInterval(interval),
+  };
+}
+
+/** Like `sizedOptions`, for a mount that has been validated. A plugin's options mean something else. */
+export function sizedOptionsOf({ type, volumeDriver, volumeOptions }: Mount): SizedOptions | undefined {
+  if (type !== Mount_Type.VOLUME || !["", "local"].includes(volumeDriver) || !("size" in volumeOptions))
+    return undefined;
+  return unlessInvalid(() => sizedOptions(volumeOptions));
+}
+
+/** Whether the options leave the volume's files in tsswarm's own directory. Others can mount any path or device. */
+export function hasOnlySizedOptions(options: Options): boolean {
+  return Object.keys(options).every((key) => SIZED_OPTIONS.includes(key));
+}
+
+function parseCapacity(text: string): number {
+  const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
+  if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;
+  const range = `from ${printBytes(CAPACITY_BYTES_MIN)} to ${printBytes(CAPACITY_BYTES_MAX)}`;
+  throw invalid(text, "option size", `a size ${range}, such as 10G`);
+}
+
+function parseReplicas(text: string): number {
+  if (/^[1-9]$/.test(text) && Number(text) <= REPLICAS_MAX) return Number(text);
+  throw invalid(text, "option replicas", `a number from 1 to ${REPLICAS_MAX}, which includes the volume itself`);
+}
+
+function parseInterval(text: string): number {
+  const ms = unlessInvalid(() => parseDuration(text)) ?? 0;
+  if (ms >= REPLICA_INTERVAL_MIN_MS && ms <= REPLICA_INTERVAL_MAX_MS) return ms;
+  const range = `from ${printDuration(REPLICA_INTERVAL_MIN_MS)} to ${printDuration(REPLICA_INTERVAL_MAX_MS)}`;
+  throw invalid(text, "option replica-interval", `a duration ${range}, such as 60s`);
+}
