@@ -10,8 +10,8 @@ SHIM = $(OUT)/tsswarm-shim
 INIT = $(OUT)/tsswarm-init
 VOLUME = $(OUT)/tsswarm-volume
 SUPERVISOR = $(OUT)/tsswarm-supervisor
-# Shim code that the volume helper reuses to mount an image and resolve paths in it.
-VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,error overlay plan resolve separate util)
+# Shim code that the volume helper reuses to mount an image, resolve paths in it and confine programs.
+VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,capabilities error overlay plan resolve seccomp separate util)
 
 all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) testroot
 

@@ -12,6 +12,8 @@ export type * from "./container/runtime-spec.ts";
 export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/runtime.ts";
 export { defaultInitPath, defaultShimPath, defaultSupervisorPath } from "./binaries.ts";
 export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.ts";
+export { type ConfinedExit, type ConfinedProcess, findProgram, startConfined } from "./confine/confine.ts";
+export type { ConfinedMount, ConfinedProgram } from "./confine/policy.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {
   type LogLineRecord,

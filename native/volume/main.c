@@ -10,6 +10,8 @@
  *     contain passwords and other users can see arguments.
  *   unmount TARGET
  *     Removes all mounts from TARGET.
+ *   confine ...
+ *     See confine.h. It prints nothing of its own on stdout.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -26,6 +28,7 @@
 
 #include "../shim/kernel.h"
 #include "../shim/util.h"
+#include "confine.h"
 #include "fill.h"
 
 static int fill(char **args, struct error *err) {
@@ -121,6 +124,8 @@ int main(int argc, char **argv) {
         files.rlim_cur = files.rlim_max;
         setrlimit(RLIMIT_NOFILE, &files);
     }
+    if (argc > 7 && strcmp(argv[1], "confine") == 0)
+        return confine(argv + 2);
     for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof *COMMANDS; i++) {
         if (strcmp(argv[1], COMMANDS[i].name) != 0 || argc - 2 < COMMANDS[i].count)
             continue;
@@ -128,6 +133,6 @@ int main(int argc, char **argv) {
         printf("%s\n", result < 0 ? err.text : "ok");
         return result < 0;
     }
-    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount ...\n");
+    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount|confine ...\n");
     return 2;
 }
