@@ -291,8 +291,8 @@ export async function openAgentComponents(
     clock,
     random,
     logger: logger.child("volumes"),
-    onChange: ({ action, name }) =>
-      events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
+    onChange: ({ action, driver, name }) =>
+      events.publish({ type: "volume", action, id: name, attributes: { driver } }),
   });
   const endedRuns = new ExitedRuns(clock);
   const cgroups = openCgroups();

@@ -25,6 +25,8 @@ interface FillRequest {
   /** The directory in the volume to populate. Empty means its root. */
   readonly subpath: string;
   readonly scratch: string;
+  /** Whether `_data` is a mount point. */
+  readonly isMounted: boolean;
   readonly image: ImageDirectory | undefined;
 }
 
@@ -73,9 +75,8 @@ export class VolumeContent {
     await this.#tool.fill({ data, beside: data, subpath, scratch, lasting: record.containerId === "" }, image, signal);
   }
 
-  async #fillRoot(record: VolumeRecord, { image, path, scratch }: FillRequest, signal: AbortSignal): Promise<void> {
+  async #fillRoot(record: VolumeRecord, { image, isMounted, path, scratch }: FillRequest, signal: AbortSignal): Promise<void> {
     const data = join(path, DATA);
-    const isMounted = volumeMount(record.options) !== undefined;
     if (isReadOnly(record)) return;
     // Skip these checks for a mounted volume, because an unresponsive file server would block one of the daemon's
     // threads.
@@ -85,7 +86,8 @@ export class VolumeContent {
   }
 }
 
-function isReadOnly({ options }: VolumeRecord): boolean {
+function isReadOnly({ driver, options }: VolumeRecord): boolean {
+  if (driver !== undefined || options["device"] === undefined) return false;
   return ((volumeMount(options)?.flags ?? 0) & MS_RDONLY) !== 0;
 }
 
@@ -112,7 +114,7 @@ export async function isEmpty(dir: string): Promise<boolean> {
   }
 }
 
-async function exists(path: string): Promise<boolean> {
+export async function exists(path: string): Promise<boolean> {
   try {
     await lstat(path);
     return true;

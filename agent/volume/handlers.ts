@@ -8,8 +8,9 @@ import { selectVolumes } from "../../proto/model/volume/filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
-import { type LocalVolumes, type Volume as FoundVolume, isAnonymous } from "./local.ts";
+import type { LocalVolumes, Volume as FoundVolume } from "./local.ts";
 import { type ClusterLink, pruneUnneeded } from "./prune.ts";
+import { isAnonymous } from "./record.ts";
 
 export type VolumeHandlers = Pick<
   Handlers<typeof LocalService>,

@@ -1,14 +1,13 @@
 // The inventory of this node's named volumes: which exist, which contain files, and their sizes.
 
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import { NodeVolume, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
+import { NodeVolume, type VolumeDisk, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
-import { isEmpty } from "./content.ts";
+import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
-import { directoryBytes } from "./size.ts";
 
 /** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
@@ -33,17 +32,21 @@ export class VolumeInventory {
   /** The volumes and removals form a consistent snapshot. */
   async take(signal: AbortSignal): Promise<Inventory> {
     await this.#volumes.rescan(signal);
-    await this.#check(signal);
     const removals = new Map(this.#volumes.removals().map((removal) => [removal.name, removal]));
     const records = new Map(this.#volumes.named().map((record) => [record.name, record]));
+    await this.#check([...records.values()], signal);
+    const disks = new Map<string, VolumeDisk | undefined>();
+    for (const [name, record] of records) disks.set(name, await this.#volumes.diskOf(record));
     const reports = [...new Set([...removals.keys(), ...records.keys()])].sort().map((name) => {
       const record = records.get(name);
+      const disk = disks.get(name);
       return {
         name,
         removed: removals.has(name),
         present: record !== undefined,
         hasData: record !== undefined && this.#filled.has(record),
-        shared: record !== undefined && isShared(record),
+        shared: record !== undefined && isExternal(record),
+        ...(disk === undefined ? {} : { disk }),
       };
     });
     return { reports, removals };
@@ -53,40 +56,27 @@ export class VolumeInventory {
   async *list({ labels, sizes }: VolumesOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
     const label = byLabels((record: VolumeRecord) => record.labels);
     const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
-    const listed = records.map((record) => ({ name: record.name, shared: isShared(record) }));
+    const listed = records.map((record) => ({ name: record.name, shared: isExternal(record) }));
     for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
-    for (const volume of sizes ? listed.filter(({ shared }) => !shared) : [])
-      yield frameOf([{ ...volume, sizeBytes: await directoryBytes(this.#volumes.dirOf(volume.name), signal) }]);
+    for (const record of sizes ? records.filter((each) => !isExternal(each)) : [])
+      yield frameOf([{ name: record.name, shared: false, sizeBytes: await this.#volumes.sizeBytes(record, signal) }]);
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
   /** Never opens a shared volume, because its file server may hang. */
-  async #check(signal: AbortSignal): Promise<void> {
+  async #check(records: readonly VolumeRecord[], signal: AbortSignal): Promise<void> {
     this.#checks += 1;
     const lastCheck = (record: VolumeRecord): number => this.#emptyAt.get(record) ?? 0;
-    const open = this.#volumes.named().filter((record) => !isShared(record) && !this.#filled.has(record));
+    const open = records.filter((record) => !isExternal(record) && !this.#filled.has(record));
     const unchecked = open.filter((record) => lastCheck(record) === 0).length;
     for (const record of open.sort((a, b) => lastCheck(a) - lastCheck(b)).slice(0, unchecked + RECHECKS_MAX)) {
       signal.throwIfAborted();
-      if (await hasFiles(this.#volumes.dirOf(record.name))) this.#filled.add(record);
+      if (await this.#volumes.hasData(record)) this.#filled.add(record);
       else this.#emptyAt.set(record, this.#checks);
     }
   }
 }
 
-function isShared({ options }: VolumeRecord): boolean {
-  return options["device"] !== undefined;
-}
-
 function frameOf(volumes: readonly NodeVolume[]): StreamFrame {
   return { frame: { $case: "volumes", value: { volumes } } };
-}
-
-/** An unreadable directory counts as having files, unless it does not exist. */
-async function hasFiles(dir: string): Promise<boolean> {
-  try {
-    return !(await isEmpty(dir));
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ENOENT";
-  }
 }

@@ -1,36 +1,27 @@
 // This node's volumes. A volume is created on request or on first use, and cannot be removed while a container uses it.
 // Anonymous volumes are removed with their container. reporter.ts reports the named ones to the cluster.
-// Layout: <name>/_data and <name>/volume.json (record.ts), .users/<container ID> (users.ts), .removed/<name>
-// (removals.ts), and .tmp/ (partly created or removed volumes, emptied at startup). Volume names cannot start with a
-// dot.
 
 import { createHash } from "node:crypto";
-import { mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { type ImageDirectory, VolumeTool, removeTree } from "../../native/index.ts";
-import { abortable } from "../../proto/base/abort.ts";
-import type { Clock } from "../../proto/base/clock.ts";
-import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { type ImageDirectory, VolumeTool } from "../../native/index.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { KeyedLock } from "../../proto/base/keyed-lock.ts";
-import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
-import type { Random } from "../../proto/base/random.ts";
+import type { Notifier } from "../../proto/base/notifier.ts";
+import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { VOLUMES_MAX, checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume/volume.ts";
+import { checkVolumeDriver, checkVolumeName } from "../../proto/model/volume/volume.ts";
+import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
+import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
-import { DATA, type VolumeRecord, hasDataDir, createVolumeDir, readVolume } from "./record.ts";
-import { type Removal, VolumeRemovals } from "./removals.ts";
-import { directoryBytes } from "./size.ts";
+import { LocalCopies } from "./copies.ts";
+import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
+import { ANONYMOUS_LABEL, DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
+import type { Removal } from "./removals.ts";
+import { STAGED, StagedCopies } from "./staging.ts";
+import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 
-export interface LocalVolumesOptions {
-  /** `<state>/volumes`. Nothing else writes there. */
-  readonly dir: string;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly onChange?: (change: { readonly action: "create" | "destroy"; readonly name: string }) => void;
+export interface LocalVolumesOptions extends CatalogOptions {
+  readonly backends?: BackendLoaders;
 }
 
 export interface VolumeRequest {
@@ -68,105 +59,95 @@ export interface Volume extends VolumeRecord {
   readonly containers: number;
 }
 
-const TMP = ".tmp";
 const USERS = ".users";
-const REMOVED = ".removed";
 /** The entries next to the volumes. */
-export const BOOKKEEPING_DIRS: readonly string[] = [TMP, USERS, REMOVED];
-/** Docker's label for anonymous volumes. */
-export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
-
-export function isAnonymous({ labels }: VolumeRecord): boolean {
-  return Object.hasOwn(labels, ANONYMOUS_LABEL);
-}
+export const BOOKKEEPING_DIRS: readonly string[] = [TMP, USERS, REMOVED, STAGED];
 
 export class LocalVolumes {
-  /** Raised when a named volume was created or removed, or may have been written to. */
-  readonly changed: Notifier = new Notifier();
+  /** Raised when a named volume was created, removed or changed, or may have been written to. */
+  readonly changed: Notifier;
+  readonly copies: LocalCopies;
+  readonly staging: StagedCopies;
   readonly #options: LocalVolumesOptions;
+  readonly #catalog: VolumeCatalog;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
-  readonly #removals: VolumeRemovals;
-  readonly #volumes = new Map<string, VolumeRecord>();
-  /** Serializes creating, populating, mounting and removing each volume, by name. */
-  readonly #lock = new KeyedLock();
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
     this.#content = new VolumeContent({ tool: new VolumeTool(options), clock: options.clock });
+    this.#catalog = new VolumeCatalog(options, new VolumeBackends(this.#content, options.backends ?? {}));
     this.#users = new VolumeUsers(join(options.dir, USERS));
-    this.#removals = new VolumeRemovals({ dir: join(options.dir, REMOVED), discard: (path) => this.#discard(path) });
+    this.changed = this.#catalog.changed;
+    this.staging = new StagedCopies(this.#catalog, options.clock);
+    this.copies = new LocalCopies({ catalog: this.#catalog, staging: this.staging, users: this.#users });
   }
 
   /** Loads the volumes and cleans up after a crash. Call it once, before any other method. */
   async open(): Promise<void> {
-    const { dir, logger } = this.#options;
-    await mkdir(dir, { recursive: true, mode: 0o700 });
-    await mkdir(join(dir, TMP), { recursive: true, mode: 0o700 });
-    for (const name of await readdir(join(dir, TMP))) this.#clear(join(dir, TMP, name));
+    await this.#catalog.open(() => this.staging.open());
     await this.#users.open();
-    for (const name of await readdir(dir)) {
-      if (name.startsWith(".")) continue;
-      const record = await readVolume(join(dir, name));
-      if (record !== "damaged" && record.name === name) this.#volumes.set(name, record);
-      else logger.error("ignoring a volume whose volume.json is corrupt", { volume: name });
-    }
-    await this.#removals.open((name) => this.#volumes.has(name));
   }
 
-  /**
-   * Detects volumes whose directory has disappeared or reappeared while the daemon runs, such as when a disk is
-   * remounted.
-   */
-  async rescan(signal: AbortSignal): Promise<void> {
-    const found = new Set((await readdir(this.#options.dir)).filter((name) => !name.startsWith(".")));
-    const differing = [...found, ...this.#volumes.keys()].filter((name) => found.has(name) !== this.#volumes.has(name));
-    for (const name of differing) await this.#withLock(name, () => this.#reread(name), signal);
+  rescan(signal: AbortSignal): Promise<void> {
+    return this.#catalog.rescan(signal);
   }
 
-  /** A volume's record is the same object for as long as the volume exists. */
+  /** A volume's record is the same object until it changes. */
   named(): readonly VolumeRecord[] {
-    return [...this.#volumes.values()].filter((record) => !isAnonymous(record));
+    return this.#catalog.all().filter((record) => !isAnonymous(record));
   }
 
   /** Requested removals that the leader has not acknowledged. */
   removals(): readonly Removal[] {
-    return this.#removals.pending();
+    return this.#catalog.removals.pending();
   }
 
   async acknowledge(removals: readonly Removal[], signal: AbortSignal): Promise<void> {
-    for (const removal of removals) await this.#withLock(removal.name, () => this.#removals.drop(removal), signal);
+    for (const removal of removals)
+      await this.#withLock(removal.name, () => this.#catalog.removals.drop(removal), signal);
   }
 
   /** Returns the volume, and creates it if it does not exist. Throws InvalidArgument for an invalid request. */
   async create(request: VolumeRequest, signal: AbortSignal): Promise<Volume> {
     const ownName = Buffer.from(this.#options.random.bytes(32)).toString("hex");
     const named = request.name === "" ? anonymous(request, ownName) : request;
-    const { name } = await this.#withLock(named.name, () => this.#ensure(named, ""), signal);
-    return this.get(name);
+    await this.#withLock(named.name, () => this.#ensure(named, "", signal), signal);
+    return this.get(named.name);
   }
 
   /** Sorted by name. */
   list(): readonly Volume[] {
     const counts = this.#users.counts();
-    return [...this.#volumes.values()]
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
-      .map((record) => this.#show(record, counts.get(record.name)));
+    return this.#catalog.all()
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+      .map((record) => this.#show(record, isSpare(record) ? this.#usersOf(record).length : counts.get(record.name)));
   }
 
   /** Throws NotFound. */
   get(name: string): Volume {
-    return this.#show(this.#find(name), this.#users.of(name).length);
+    const { record } = this.#catalog.find(name);
+    return this.#show(record, this.#usersOf(record).length);
   }
 
   /** Throws NotFound, or FailedPrecondition while a container uses it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    await this.#withLock(name, () => this.#removeVolume(this.#find(name), signal), signal);
+    await this.#withLock(name, () => this.#removeVolume(this.#catalog.find(name), signal), signal);
   }
 
   /** The size of the contents, or 0 for a mounted file system, whose data is not deleted with the volume. */
-  async sizeBytes({ mountpoint, options }: Volume, signal: AbortSignal): Promise<number> {
-    return volumeMount(options) === undefined ? directoryBytes(mountpoint, signal) : 0;
+  async sizeBytes(record: VolumeRecord, signal: AbortSignal): Promise<number> {
+    return (await this.#catalog.backends.of(record)).sizeBytes(this.#stored(record), signal);
+  }
+
+  async hasData(record: VolumeRecord): Promise<boolean> {
+    return (await this.#catalog.backends.of(record)).hasData(this.#stored(record));
+  }
+
+  /** Undefined for a volume that has neither an epoch nor a size. */
+  async diskOf(record: VolumeRecord): Promise<VolumeDisk | undefined> {
+    if (kindOf(record) !== "sized") return record.copy === undefined ? undefined : diskOf(record);
+    return { ...diskOf(record), ...(await (await this.#catalog.backends.of(record)).describe?.(this.#stored(record))) };
   }
 
   /** Removes the matching volumes that no container uses, and yields the size of each. */
@@ -174,11 +155,17 @@ export class LocalVolumes {
     isWanted: (volume: Volume) => boolean,
     signal: AbortSignal,
   ): AsyncGenerator<{ readonly name: string; readonly sizeBytes: number }, void, undefined> {
-    for (const volume of this.list().filter((each) => each.containers === 0 && isWanted(each))) {
+    for (const volume of this.list().filter((each) => each.containers === 0 && isPrunable(each) && isWanted(each))) {
       signal.throwIfAborted();
       try {
         const sizeBytes = await this.sizeBytes(volume, signal);
-        await this.remove(volume.name, signal);
+        const remove = async (): Promise<void> => {
+          const current = this.#catalog.find(volume.name);
+          // A copy that a job has activated or replaced since it was chosen may be needed again.
+          if (current.record.copy !== volume.copy) throw new SwarmError("FailedPrecondition", "the volume has changed");
+          await this.#removeVolume(current, signal);
+        };
+        await this.#withLock(volume.name, remove, signal);
         yield { name: volume.name, sizeBytes };
       } catch (error) {
         // In the meantime it was removed or came into use.
@@ -189,12 +176,12 @@ export class LocalVolumes {
 
   /** Returns undefined if the volume does not exist. */
   optionsOf(name: string): VolumeRecord["options"] | undefined {
-    return this.#volumes.get(name)?.options;
+    return this.#catalog.get(name)?.record.options;
   }
 
   /** The directory that containers mount. */
   dirOf(name: string): string {
-    return join(this.#path(name), DATA);
+    return join(this.#catalog.path(name), DATA);
   }
 
   /** Registers a user that is not a task. It lasts until `forget` or daemon exit, and `reconcile` ignores it. */
@@ -234,8 +221,10 @@ export class LocalVolumes {
    * Unmounts volumes that the previous daemon had mounted for a copy or an export. Call it once all users are known.
    */
   async unmountUnused(signal: AbortSignal): Promise<void> {
-    for (const { name, options } of [...this.#volumes.values()])
-      if (volumeMount(options) !== undefined) await this.#unmountIfUnused(name, signal);
+    const mounted = this.#catalog.all().filter((record) => kindOf(record) !== "directory");
+    // Concurrently, because one unresponsive server or plugin must not delay the others.
+    const results = await Promise.allSettled(mounted.map(({ name }) => this.#unmountIfUnused(name, signal)));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
   /**
@@ -245,13 +234,13 @@ export class LocalVolumes {
   async forget(containerId: string, signal: AbortSignal): Promise<void> {
     await this.release(containerId, signal);
     await this.#users.remove(containerId);
-    const own = [...this.#volumes.values()].filter((record) => record.containerId === containerId);
+    const own = this.#catalog.all().filter((record) => record.containerId === containerId);
     for (const { name } of own) if (this.#users.of(name).length === 0) await this.remove(name, signal);
   }
 
   /** Releases the volumes of all containers that are not in this set. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const owners = [...this.#volumes.values()].map((record) => record.containerId).filter((id) => id !== "");
+    const owners = this.#catalog.all().map((record) => record.containerId).filter((id) => id !== "");
     for (const id of new Set([...this.#users.ids(), ...owners])) {
       if (containerIds.has(id)) continue;
       try {
@@ -266,132 +255,76 @@ export class LocalVolumes {
     }
   }
 
-  /** Runs `action` under the volume's lock. An aborted caller returns immediately, even if a disk or server hangs. */
   #withLock<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const turn = this.#lock.run(name, () => {
-      signal.throwIfAborted();
-      return action();
-    });
-    return abortable(turn, signal);
-  }
-
-  async #reread(name: string): Promise<void> {
-    const record = await readVolume(this.#path(name));
-    if (record === "damaged" || record.name !== name) this.#volumes.delete(name);
-    else if (!this.#volumes.has(name)) this.#volumes.set(name, record);
+    return this.#catalog.withLock(name, action, signal);
   }
 
   /** Throws FailedPrecondition if the volume is missing and was not removed on request. */
   async #require(name: string): Promise<void> {
     checkVolumeName(name);
-    await this.#reread(name);
-    if (this.#volumes.has(name) ? await hasDataDir(this.#path(name)) : this.#removals.wasRequested(name)) return;
+    await this.#catalog.reread(name);
+    const volume = this.#catalog.get(name);
+    if (volume === undefined ? this.#catalog.removals.wasRequested(name) : await hasDataDir(volume.path)) return;
     this.changed.raise();
     throw new SwarmError(
       "FailedPrecondition",
-      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
+      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
     );
   }
 
   #unmountIfUnused(name: string, signal: AbortSignal): Promise<void> {
     const unmount = async (): Promise<void> => {
-      const record = this.#volumes.get(name);
-      if (record !== undefined && !isAnonymous(record)) this.changed.raise();
-      if (record === undefined || this.#users.needsMounted(name)) return;
-      await this.#content.unmount(record, this.#path(name), signal);
+      const volume = this.#catalog.get(name);
+      if (volume !== undefined && !isAnonymous(volume.record)) this.changed.raise();
+      if (volume === undefined || this.#users.needsMounted(name)) return;
+      const backend = await this.#catalog.backends.of(volume.record);
+      await backend.unmount(volume, signal);
+      if (copyOf(volume.record).state === "retired") await backend.retire?.(volume, signal);
     };
     return this.#withLock(name, unmount, signal);
   }
 
   async #prepare(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
-    const { stack } = use;
+    const { image, stack, subpath = "" } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
-    const record = await this.#ensure({ ...use, labels }, owner);
+    const volume = await this.#ensure({ ...use, labels }, owner, signal);
+    const { path, record } = volume;
     if (stack !== undefined) checkStack(record, stack);
-    const path = this.#path(use.name);
-    await this.#content.mount(record, path, signal);
-    const { image, subpath = "" } = use;
-    await this.#content.fill(record, { path, scratch: this.#temporary(), image, subpath }, signal);
+    checkMountable(record);
+    const backend = await this.#catalog.backends.of(record);
+    const { isMounted } = backend;
+    await backend.mount(volume, signal);
+    await this.#content.fill(record, { path, scratch: this.#catalog.temporary(), image, subpath, isMounted }, signal);
   }
 
   /**
    * Creates the volume if needed. As in Docker, an existing volume is used as it is, whatever the request specifies.
    */
-  async #ensure(request: VolumeRequest, containerId: string): Promise<VolumeRecord> {
+  async #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
     const { driver, labels, name, options } = request;
-    const existing = this.#volumes.get(name);
     checkVolumeDriver(driver);
-    if (existing !== undefined) return existing;
-    checkVolumeName(name);
-    volumeMount(options);
-    if (this.#volumes.size >= VOLUMES_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
-        `this node has reached the limit of ${VOLUMES_MAX} volumes; remove some with "tsswarm volume prune"`,
-      );
-    const record: VolumeRecord = { name, labels, options, createdAtMs: this.#options.clock.now(), containerId };
-    try {
-      await createVolumeDir(record, { path: this.#path(name), temporary: this.#temporary() });
-    } catch (error) {
-      throw creationError(error, this.#path(name));
-    }
-    this.#volumes.set(name, record);
-    this.#removals.created(name);
-    if (!isAnonymous(record)) this.changed.raise();
-    this.#options.onChange?.({ action: "create", name });
-    return record;
+    return this.#catalog.get(name) ?? this.#catalog.create({ name, labels, options, containerId }, signal);
   }
 
-  /** Removes the volume immediately, and deletes its files in the background. */
-  async #removeVolume(record: VolumeRecord, signal: AbortSignal): Promise<void> {
-    const { name } = record;
-    const users = this.#users.of(name);
+  async #removeVolume(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    const { name } = volume.record;
+    const users = this.#usersOf(volume.record);
     if (users.length > 0) throw inUse(name, users);
-    await this.#content.unmount(record, this.#path(name), signal);
-    const onGone = (): void => {
-      this.#volumes.delete(name);
-      this.#options.onChange?.({ action: "destroy", name });
-    };
-    if (isAnonymous(record)) return this.#discard(this.#path(name)).then(onGone);
-    await this.#removals.remove({ name, path: this.#path(name) }, onGone);
-    this.changed.raise();
+    this.copies.checkUnpinned({ name, verb: "remove" });
+    await this.#catalog.remove(volume, signal);
   }
 
-  /** Frees the path immediately, and deletes the files in the background. */
-  async #discard(path: string): Promise<void> {
-    const rest = this.#temporary();
-    await rename(path, rest);
-    this.#clear(rest);
-  }
-
-  /** Deletes directories in the background, one at a time, because it can take long. */
-  #clear(path: string): void {
-    this.#lock
-      .run(TMP, () => removeTree(path))
-      .catch((error: unknown) => {
-        this.#options.logger.warn("failed to delete a removed volume's files; will retry at the next daemon start", {
-          path,
-          error: errorText(error),
-        });
-      });
-  }
-
-  #find(name: string): VolumeRecord {
-    const record = this.#volumes.get(name);
-    if (record === undefined) throw new SwarmError("NotFound", `get ${name}: no such volume`);
-    return record;
+  /** The next task of an exited one runs on the current copy, so it does not hold a spare one. */
+  #usersOf(record: VolumeRecord): readonly VolumeUser[] {
+    return isSpare(record) ? this.#users.lasting(record.name) : this.#users.of(record.name);
   }
 
   #show(record: VolumeRecord, containers = 0): Volume {
     return { ...record, mountpoint: this.dirOf(record.name), containers };
   }
 
-  #path(name: string): string {
-    return join(this.#options.dir, name);
-  }
-
-  #temporary(): string {
-    return join(this.#options.dir, TMP, Buffer.from(this.#options.random.bytes(8)).toString("hex"));
+  #stored(record: VolumeRecord): StoredVolume {
+    return { record, path: this.#catalog.path(record.name) };
   }
 }
 
@@ -420,14 +353,4 @@ function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
 /** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
 export function anonymousVolumeName(containerId: string, target: string): string {
   return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
-}
-
-function creationError(error: unknown, path: string): unknown {
-  const { code } = error as NodeJS.ErrnoException;
-  if (code !== "ENOTEMPTY" && code !== "EEXIST") return wrapDiskFullError(error, path);
-  return new SwarmError(
-    "FailedPrecondition",
-    `${path} exists but is not a valid volume: its volume.json is corrupt; move the directory away or repair the file`,
-    { cause: error },
-  );
 }

@@ -2,7 +2,9 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
-import { type LocalVolumes, type Volume, isAnonymous } from "./local.ts";
+import { isPrunable } from "./copy-rules.ts";
+import type { LocalVolumes, Volume } from "./local.ts";
+import { isAnonymous } from "./record.ts";
 import type { VolumeReporter } from "./reporter.ts";
 
 /** Volumes are checked with the leader in batches just before removal, so that the response is still current. */
@@ -19,7 +21,7 @@ export async function* pruneUnneeded(
   isWanted: (volume: Volume) => boolean,
   signal: AbortSignal,
 ): AsyncGenerator<PruneVolumesResponse, void, undefined> {
-  const unused = volumes.list().filter((volume) => volume.containers === 0 && isWanted(volume));
+  const unused = volumes.list().filter((volume) => volume.containers === 0 && isPrunable(volume) && isWanted(volume));
   // Do not wait for a leader if all volumes are anonymous, although a service could refer to one.
   let unknown: string | undefined = cluster.isConnected || !unused.every(isAnonymous) ? undefined : "no leader";
   let kept = 0;

@@ -37,6 +37,26 @@ export function copyOf({ copy }: VolumeRecord): CopyState {
 /** The subdirectory that containers mount. */
 export const DATA = "_data";
 const FILE = "volume.json";
+/** Docker's label for anonymous volumes. */
+export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
+
+export function isAnonymous({ labels }: VolumeRecord): boolean {
+  return Object.hasOwn(labels, ANONYMOUS_LABEL);
+}
+
+/**
+ * Releases before 0.3.0 would mount any `_data`. They reject a volume whose record has no `name`, so a volume that they
+ * must not use stores it as `guardedName`.
+ */
+function encode(record: VolumeRecord): string {
+  const { name, ...rest } = record;
+  const isPlain = copyOf(record).state === "active" && record.driver === undefined && !("size" in record.options);
+  return JSON.stringify(isPlain ? record : { guardedName: name, ...rest });
+}
+
+export function writeRecord(path: string, record: VolumeRecord): Promise<void> {
+  return writeAtomic(join(path, FILE), encode(record), { sync: true });
+}
 
 /**
  * Creates the volume's directory by renaming `temporary`, which must be on the same disk. A volume owned by a container
@@ -44,16 +64,15 @@ const FILE = "volume.json";
  */
 export async function createVolumeDir(
   record: VolumeRecord,
-  at: { readonly path: string; readonly temporary: string },
+  at: { readonly path: string; readonly temporary: string; readonly fill?: (temporary: string) => Promise<void> },
 ): Promise<void> {
-  const { path, temporary } = at;
-  const bytes = Buffer.from(JSON.stringify(record));
-  const file = join(temporary, FILE);
+  const { fill, path, temporary } = at;
   const isLasting = record.containerId === "";
   try {
     await mkdir(join(temporary, DATA), { recursive: true, mode: 0o755 });
-    if (isLasting) await writeAtomic(file, bytes, { sync: true });
-    else await writeFile(file, bytes, { mode: 0o600 });
+    await fill?.(temporary);
+    if (isLasting) await writeRecord(temporary, record);
+    else await writeFile(join(temporary, FILE), encode(record), { mode: 0o600 });
     await rename(temporary, path);
   } catch (error) {
     await rm(temporary, { recursive: true, force: true });
@@ -74,7 +93,9 @@ export async function hasDataDir(path: string): Promise<boolean> {
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */
 export async function readVolume(path: string): Promise<VolumeRecord | "damaged"> {
   try {
-    return JSON.parse(await readFile(join(path, FILE), "utf8")) as VolumeRecord;
+    const text = await readFile(join(path, FILE), "utf8");
+    const { guardedName, ...record } = JSON.parse(text) as VolumeRecord & { readonly guardedName?: string };
+    return guardedName === undefined ? record : { ...record, name: guardedName };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof SyntaxError || code === "ENOENT" || code === "ENOTDIR") return "damaged";

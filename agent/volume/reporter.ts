@@ -1,6 +1,7 @@
 // Reports this node's volumes to the leader: all of them at the start of a session, and then only changes. Also asks
 // the leader which volumes the services need.
 
+import { isDeepStrictEqual } from "node:util";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -149,10 +150,10 @@ export class VolumeReporter {
         signal,
       );
     }
-    return new Map(reports.filter(({ present }) => present).map((report) => [report.name, report]));
+    return new Map(reports.filter(({ present }) => present).map((report) => [report.name, { ...report, removed: false }]));
   }
 }
 
 function differs(report: VolumeReport, stored: VolumeReport | undefined): boolean {
-  return report.removed || report.hasData !== stored?.hasData || report.shared !== stored.shared;
+  return report.removed || !isDeepStrictEqual(report, stored);
 }

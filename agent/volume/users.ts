@@ -65,7 +65,18 @@ export class VolumeUsers {
   }
 
   needsMounted(volume: string): boolean {
-    return this.of(volume).some(({ containerId, hasEnded }) => !hasEnded && !this.#leaving.has(containerId));
+    return this.running(volume).length > 0;
+  }
+
+  /** The names of the containers that are running on the volume, or are about to. */
+  running(volume: string): readonly string[] {
+    const users = this.of(volume).filter(({ containerId, hasEnded }) => !hasEnded && !this.#leaving.has(containerId));
+    return users.map(({ task }) => task);
+  }
+
+  /** The users of the volume, without exited tasks. */
+  lasting(volume: string): readonly VolumeUser[] {
+    return this.of(volume).filter(({ containerId, hasEnded }) => !hasEnded || this.#kept.has(containerId));
   }
 
   keep(user: VolumeUser): void {

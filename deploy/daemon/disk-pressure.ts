@@ -2,9 +2,8 @@
 // flapping.
 
 import type { StatsFs } from "node:fs";
+import { NEARLY_FULL_PERCENT } from "../../proto/base/disk-full.ts";
 
-/** Image garbage collection starts earlier, if there are images to remove. */
-const FULL_PERCENT = 90;
 /** The disk counts as nearly full until usage drops below this. */
 const RECOVERED_PERCENT = 85;
 
@@ -23,7 +22,7 @@ export class DiskPressure {
     // Computes space as df does. A file system without an inode limit reports 0 of 0.
     const space = (100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail);
     const usedPercent = Math.max(space, (100 * (files - ffree)) / Math.max(1, files));
-    this.#isNearlyFull = usedPercent >= (this.#isNearlyFull ? RECOVERED_PERCENT : FULL_PERCENT);
+    this.#isNearlyFull = usedPercent >= (this.#isNearlyFull ? RECOVERED_PERCENT : NEARLY_FULL_PERCENT);
     return this.#isNearlyFull;
   }
 }

@@ -1,0 +1,204 @@
+// The records of this node's volumes and their locks. It creates, changes and removes volume directories.
+// Layout: <name>/ (record.ts), .users/ (users.ts), .removed/ (removals.ts), .staged/ (staging.ts), and .tmp/ (partly
+// created or removed volumes, emptied at startup). Volume names cannot start with a dot.
+
+import { mkdir, readdir, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { removeTree } from "../../native/index.ts";
+import { abortable } from "../../proto/base/abort.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { syncDirectory } from "../../proto/base/durable.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { KeyedLock } from "../../proto/base/keyed-lock.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { VOLUMES_MAX, VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
+import type { VolumeBackends } from "./backends.ts";
+import { isSpare } from "./copy-rules.ts";
+import { type VolumeRecord, createVolumeDir, isAnonymous, readVolume, writeRecord } from "./record.ts";
+import { VolumeRemovals } from "./removals.ts";
+import type { StoredVolume } from "./types.ts";
+
+export const TMP = ".tmp";
+export const REMOVED = ".removed";
+
+export interface CatalogOptions {
+  /** `<state>/volumes`. Nothing else writes there. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly onChange?: (change: {
+    readonly action: "create" | "destroy";
+    readonly name: string;
+    readonly driver: string;
+  }) => void;
+}
+
+/** Methods that change a volume must be called under its lock. */
+export class VolumeCatalog {
+  readonly changed: Notifier = new Notifier();
+  readonly removals: VolumeRemovals;
+  readonly backends: VolumeBackends;
+  readonly #options: CatalogOptions;
+  readonly #records = new Map<string, VolumeRecord>();
+  readonly #lock = new KeyedLock();
+
+  constructor(options: CatalogOptions, backends: VolumeBackends) {
+    this.#options = options;
+    this.backends = backends;
+    this.removals = new VolumeRemovals({ dir: join(options.dir, REMOVED), discard: (path) => this.discard(path) });
+  }
+
+  /** `recover` may put directories back before they are read. */
+  async open(recover: () => Promise<void>): Promise<void> {
+    const { dir, logger } = this.#options;
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await mkdir(join(dir, TMP), { recursive: true, mode: 0o700 });
+    for (const name of await readdir(join(dir, TMP))) this.#clear(join(dir, TMP, name));
+    await recover();
+    for (const name of await readdir(dir)) {
+      if (name.startsWith(".")) continue;
+      await this.reread(name);
+      if (!this.#records.has(name)) logger.error("ignoring a volume whose volume.json is corrupt", { volume: name });
+    }
+    await this.removals.open((name) => this.#records.has(name));
+  }
+
+  /** Detects volumes whose directory has disappeared or reappeared, such as when a disk is remounted. */
+  async rescan(signal: AbortSignal): Promise<void> {
+    const found = new Set((await readdir(this.#options.dir)).filter((name) => !name.startsWith(".")));
+    const differing = [...found, ...this.#records.keys()].filter((name) => found.has(name) !== this.#records.has(name));
+    for (const name of differing) await this.withLock(name, () => this.reread(name), signal);
+  }
+
+  async reread(name: string): Promise<void> {
+    const record = await readVolume(this.path(name));
+    if (record === "damaged" || record.name !== name) this.#records.delete(name);
+    else if (!this.#records.has(name)) this.#records.set(name, record);
+  }
+
+  /** Runs `action` under the volume's lock. An aborted caller returns immediately, even if a disk or server hangs. */
+  withLock<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const turn = this.#lock.run(name, () => {
+      signal.throwIfAborted();
+      return action();
+    });
+    return abortable(turn, signal);
+  }
+
+  all(): readonly VolumeRecord[] {
+    return [...this.#records.values()];
+  }
+
+  get(name: string): StoredVolume | undefined {
+    const record = this.#records.get(name);
+    return record === undefined ? undefined : { record, path: this.path(name) };
+  }
+
+  /** Throws NotFound. */
+  find(name: string): StoredVolume {
+    const volume = this.get(name);
+    if (volume === undefined) throw new SwarmError("NotFound", `get ${name}: no such volume`);
+    return volume;
+  }
+
+  path(name: string): string {
+    return join(this.#options.dir, name);
+  }
+
+  temporary(): string {
+    return join(this.#options.dir, TMP, Buffer.from(this.#options.random.bytes(8)).toString("hex"));
+  }
+
+  checkRoom(): void {
+    if (this.#records.size < VOLUMES_MAX) return;
+    throw new SwarmError(
+      "ResourceExhausted",
+      `this node has reached the limit of ${VOLUMES_MAX} volumes; remove some with "tsswarm volume prune"`,
+    );
+  }
+
+  async create(fields: Omit<VolumeRecord, "createdAtMs">, signal: AbortSignal): Promise<StoredVolume> {
+    const record = { ...fields, createdAtMs: this.#options.clock.now() };
+    checkVolumeName(record.name);
+    this.checkRoom();
+    const backend = await this.backends.of(record);
+    const path = this.path(record.name);
+    const fill = (temporary: string): Promise<void> => backend.create({ record, path: temporary }, signal);
+    try {
+      await createVolumeDir(record, { path, temporary: this.temporary(), fill });
+    } catch (error) {
+      throw creationError(error, path);
+    }
+    return this.adopt(record);
+  }
+
+  /** Registers a volume whose directory has been put in place. */
+  adopt(record: VolumeRecord): StoredVolume {
+    const { name } = record;
+    const isNew = !this.#records.has(name);
+    this.#records.set(name, record);
+    this.removals.created(name);
+    if (!isAnonymous(record)) this.changed.raise();
+    if (isNew) this.#options.onChange?.({ action: "create", name, driver: record.driver ?? VOLUME_DRIVER });
+    return { record, path: this.path(name) };
+  }
+
+  async save(record: VolumeRecord): Promise<StoredVolume> {
+    const { path } = this.find(record.name);
+    await writeRecord(path, record).catch((error: unknown) => {
+      throw wrapDiskFullError(error, path);
+    });
+    return this.adopt(record);
+  }
+
+  /** Removes the volume immediately, and deletes its files in the background. */
+  async remove(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    const { path, record } = volume;
+    const { name } = record;
+    const backend = await this.backends.of(record);
+    await backend.detach(volume, signal);
+    await backend.remove?.(volume, signal);
+    const onGone = (): void => {
+      this.#records.delete(name);
+      this.#options.onChange?.({ action: "destroy", name, driver: record.driver ?? VOLUME_DRIVER });
+    };
+    if (isAnonymous(record)) return this.discard(path).then(onGone);
+    // A recorded removal gives up a home and lets a task start empty, which removing a spare copy must never do.
+    if (isSpare(record)) await this.discard(path).then(onGone).then(() => syncDirectory(this.#options.dir));
+    else await this.removals.remove({ name, path }, onGone);
+    this.changed.raise();
+  }
+
+  /** Frees the path immediately, and deletes the files in the background. */
+  async discard(path: string): Promise<void> {
+    const rest = this.temporary();
+    await rename(path, rest);
+    this.#clear(rest);
+  }
+
+  /** Deletes directories in the background, one at a time, because it can take long. */
+  #clear(path: string): void {
+    this.#lock
+      .run(TMP, () => removeTree(path))
+      .catch((error: unknown) => {
+        this.#options.logger.warn("failed to delete a removed volume's files; will retry at the next daemon start", {
+          path,
+          error: errorText(error),
+        });
+      });
+  }
+}
+
+export function creationError(error: unknown, path: string): unknown {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code !== "ENOTEMPTY" && code !== "EEXIST") return wrapDiskFullError(error, path);
+  return new SwarmError(
+    "FailedPrecondition",
+    `${path} exists but is not a valid volume: its volume.json is corrupt; move the directory away or repair the file`,
+    { cause: error },
+  );
+}

@@ -1,0 +1,187 @@
+// Changes the state of this node's copies: seals, activates and retires them, and pins them while a job reads them.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
+import { isExternal } from "./backends.ts";
+import type { VolumeCatalog } from "./catalog.ts";
+import { checkMountable, isActivated, isSupersededIn } from "./copy-rules.ts";
+import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
+import type { CompleteCopy, StagedCopies } from "./staging.ts";
+import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
+import type { VolumeUsers } from "./users.ts";
+
+interface Pin {
+  readonly name: string;
+  readonly reason: string;
+}
+
+interface CopiesOptions {
+  readonly catalog: VolumeCatalog;
+  readonly staging: StagedCopies;
+  readonly users: VolumeUsers;
+}
+
+export class LocalCopies implements VolumeCopies {
+  readonly #catalog: VolumeCatalog;
+  readonly #staging: StagedCopies;
+  readonly #users: VolumeUsers;
+  readonly #pins = new Set<Pin>();
+
+  constructor({ catalog, staging, users }: CopiesOptions) {
+    this.#catalog = catalog;
+    this.#staging = staging;
+    this.#users = users;
+  }
+
+  find(name: string): StoredVolume {
+    return this.#catalog.find(name);
+  }
+
+  locked<T>(name: string, action: (locked: LockedVolume) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const catalog = this.#catalog;
+    const run = (): Promise<T> =>
+      action({
+        volume: catalog.get(name),
+        running: this.#users.running(name),
+        save: (record) => catalog.save(record),
+        create: ({ labels, options }, copy) => catalog.create({ name, labels, options, containerId: "", copy }, signal),
+      });
+    return catalog.withLock(name, run, signal);
+  }
+
+  async pinned<T>({ name, reason }: Pin, use: (volume: StoredVolume) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const pin = { name, reason };
+    this.#pins.add(pin);
+    try {
+      // The lock waits for a removal that has already begun.
+      return await use(await this.#catalog.withLock(name, () => Promise.try(() => this.find(name)), signal));
+    } finally {
+      this.#pins.delete(pin);
+    }
+  }
+
+  /** `verb` is such as "remove". */
+  checkUnpinned({ name, verb }: { readonly name: string; readonly verb: string }): void {
+    const pin = this.#pins.values().find((each) => each.name === name);
+    if (pin !== undefined) throw failed(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
+  }
+
+  seal(name: string, epoch: number, signal: AbortSignal): Promise<StoredVolume> {
+    const seal = async (): Promise<StoredVolume> => {
+      const volume = this.find(name);
+      const { record } = volume;
+      const copy = copyOf(record);
+      checkCopyable(record);
+      if (copy.epoch !== epoch)
+        throw failed(`cannot move volume ${name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`);
+      if (copy.state === "sealed") return volume;
+      checkMountable(record);
+      // A container registers before it waits for the lock, so it is either seen here or sees the seal.
+      this.#checkIdle({ name, verb: "move" });
+      return this.#catalog.save({ ...record, copy: { ...copy, state: "sealed" } });
+    };
+    return this.#catalog.withLock(name, seal, signal);
+  }
+
+  async checkReplaceable(name: string, by: Pick<ActivateWork, "lineage" | "overwrite">): Promise<void> {
+    const volume = this.#catalog.get(name);
+    if (volume === undefined) return this.#catalog.checkRoom();
+    const { record } = volume;
+    checkCopyable(record);
+    if (by.overwrite || isSupersededIn(record, by.lineage)) return;
+    const isUnused = copyOf(record).state === "active" && !(await (await this.#catalog.backends.of(record)).hasData(volume));
+    if (isUnused) return;
+    throw failed(
+      `the node already has a volume ${name} with data of its own; remove it there with "tsswarm volume rm ${name}", or use another name or node`,
+    );
+  }
+
+  activate(name: string, work: ActivateWork, signal: AbortSignal): Promise<void> {
+    const copy: CopyState = { state: "active", lineage: work.lineage, epoch: work.epoch };
+    const activate = async (): Promise<void> => {
+      await this.#catalog.reread(name);
+      const existing = this.#catalog.get(name);
+      if (existing !== undefined && isActivated(existing.record, work)) return;
+      if (work.stagedId === "") return this.#activateExisting(name, copy, signal);
+      await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
+        staged.inPlace ? this.#activateExisting(name, copy, signal) : this.#install(staged, { copy, work }, signal),
+      );
+    };
+    return this.#catalog.withLock(name, activate, signal);
+  }
+
+  retire(name: string, work: RetireWork, signal: AbortSignal): Promise<void> {
+    const retire = async (): Promise<void> => {
+      const record = this.#catalog.get(name)?.record;
+      if (record === undefined || copyOf(record).epoch >= work.epoch) return;
+      const { diverged, epoch, lineage, newerEpoch = 0, state } = copyOf(record);
+      checkCopyable(record);
+      if (lineage !== "" && lineage !== work.lineage)
+        throw failed(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
+      const copy: CopyState = {
+        state: "retired",
+        lineage: work.lineage,
+        epoch,
+        // A copy that was never sealed accepted writes until now.
+        diverged: diverged === true || state === "active" || (state === "sealed" && work.diverged),
+        newerEpoch: Math.max(newerEpoch, work.epoch),
+      };
+      const volume = await this.#catalog.save({ ...record, copy });
+      // Otherwise the last container's exit does this.
+      if (!this.#users.needsMounted(name)) await (await this.#catalog.backends.of(record)).retire?.(volume, signal);
+    };
+    return this.#catalog.withLock(name, retire, signal);
+  }
+
+  async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
+    const volume = this.#catalog.get(name);
+    if (volume === undefined)
+      throw failed(`volume ${name} is missing from this node: restore ${this.#catalog.path(name)}, or choose another copy with "tsswarm volume use"`);
+    checkCopyable(volume.record);
+    await (await this.#catalog.backends.of(volume.record)).activate?.(volume, signal);
+    await this.#forgetRemoval(name);
+    await this.#catalog.save({ ...volume.record, copy });
+  }
+
+  async #install(
+    staged: CompleteCopy,
+    { copy, work }: { readonly copy: CopyState; readonly work: ActivateWork },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { backends } = this.#catalog;
+    const { name } = staged.record;
+    const existing = this.#catalog.get(name);
+    if (existing !== undefined) this.checkUnpinned({ name, verb: "replace" });
+    if (existing !== undefined) this.#checkIdle({ name, verb: "replace" });
+    await this.checkReplaceable(name, work);
+    const backend = await backends.of(staged.record);
+    await backend.activate?.(staged, signal);
+    await backend.detach(staged, signal);
+    if (existing !== undefined) await (await backends.of(existing.record)).detach(existing, signal);
+    await this.#forgetRemoval(name);
+    await this.#staging.install(staged, { ...staged.record, copy });
+  }
+
+  /** Reporting the removal of an earlier volume with this name would give up the new home. */
+  async #forgetRemoval(name: string): Promise<void> {
+    const { removals } = this.#catalog;
+    for (const removal of removals.pending()) if (removal.name === name) await removals.drop(removal);
+  }
+
+  #checkIdle({ name, verb }: { readonly name: string; readonly verb: string }): void {
+    const running = this.#users.running(name);
+    if (running.length > 0)
+      throw failed(`cannot ${verb} volume ${name}: it is in use by ${running.join(", ")}; stop that container first`);
+  }
+}
+
+/** Throws FailedPrecondition for a volume whose data is not on this node. */
+export function checkCopyable(record: VolumeRecord): void {
+  if (!isExternal(record)) return;
+  const where = record.driver === undefined ? "on the storage that its options mount" : `stored by plugin ${record.driver}`;
+  throw failed(`volume ${record.name} cannot be moved, backed up or replaced: its data is ${where}; use that storage's own tools`);
+}
+
+function failed(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
+}

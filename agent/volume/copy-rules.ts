@@ -1,0 +1,62 @@
+// What the state of a copy allows: mounting, pruning, replacing and activating it.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ActivateWork } from "../../proto/gen/volume-jobs.ts";
+import { VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
+import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
+
+const STATES: Readonly<Record<CopyState["state"], VolumeDisk_State>> = {
+  active: VolumeDisk_State.ACTIVE,
+  sealed: VolumeDisk_State.SEALED,
+  retired: VolumeDisk_State.RETIRED,
+  replica: VolumeDisk_State.REPLICA,
+};
+
+const WHERE = '"tsswarm volume ls --cluster" shows the current copy';
+const NOT_MOUNTABLE: Readonly<Record<Exclude<CopyState["state"], "active">, string>> = {
+  sealed: `is being moved to another node and cannot be mounted until the move ends. ${WHERE}`,
+  retired: `is outdated on this node, because another node has a newer copy. ${WHERE}`,
+  replica: `is only a replica on this node and cannot be mounted. ${WHERE}`,
+};
+
+export function diskOf(record: VolumeRecord): VolumeDisk {
+  const { diverged = false, epoch, lineage, state } = copyOf(record);
+  return VolumeDisk.create({ state: STATES[state], lineage, epoch, diverged });
+}
+
+export function checkMountable(record: VolumeRecord): void {
+  const { state } = copyOf(record);
+  if (state !== "active") throw new SwarmError("FailedPrecondition", `volume ${record.name} ${NOT_MOUNTABLE[state]}`);
+}
+
+/** Another node is known to have the current copy. */
+export function isSpare(record: VolumeRecord): boolean {
+  const { state } = copyOf(record);
+  return state === "retired" || state === "replica";
+}
+
+export function isPrunable(record: VolumeRecord): boolean {
+  const { diverged = false, state } = copyOf(record);
+  return state === "active" || (state === "retired" && !diverged);
+}
+
+/** Whether a newer copy of that lineage has everything that this one has. */
+export function isSupersededIn(record: VolumeRecord, lineage: string): boolean {
+  const copy = copyOf(record);
+  return isSpare(record) && copy.diverged !== true && lineage !== "" && copy.lineage === lineage;
+}
+
+/**
+ * Whether the activation has already happened. The copy may since have been sealed or retired, which a repeated job
+ * must not undo. Throws FailedPrecondition if a later decision has reached the copy.
+ */
+export function isActivated(record: VolumeRecord, { epoch, lineage }: ActivateWork): boolean {
+  const copy = copyOf(record);
+  if (copy.epoch === epoch && copy.lineage === lineage && copy.state !== "replica") return true;
+  const known = Math.max(copy.epoch, copy.newerEpoch ?? 0);
+  if (epoch > known) return false;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `cannot activate volume ${record.name} with epoch ${epoch}: this node already knows epoch ${known}. ${WHERE}`,
+  );
+}

@@ -1,0 +1,161 @@
+// Copies that are being received, in .staged/<id>, and the renames that install one as a volume. While a volume is being
+// replaced it waits in .staged/<id>.old, so that a crash leaves either the old or the new one.
+
+import { mkdir, readFile, readdir, rename, rm, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Clock } from "../../proto/base/clock.ts";
+import { diskErrorCode } from "../../proto/base/disk.ts";
+import { isDiskFull, wrapDiskFullError } from "../../proto/base/disk-full.ts";
+import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { KeyedLock } from "../../proto/base/keyed-lock.ts";
+import { checkVolumeName } from "../../proto/model/volume/volume.ts";
+import { isExternal } from "./backends.ts";
+import { type VolumeCatalog, creationError } from "./catalog.ts";
+import { exists } from "./content.ts";
+import { type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
+import { checkSpace } from "./space.ts";
+import type { StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
+
+export const STAGED = ".staged";
+const COMPLETE = "complete";
+const IN_PLACE = "in place";
+const OLD = ".old";
+const ID = /^[a-zA-Z0-9][\w.-]{0,199}$/;
+
+export interface CompleteCopy extends StoredVolume {
+  readonly inPlace: boolean;
+}
+
+export class StagedCopies implements VolumeStaging {
+  readonly #dir: string;
+  readonly #catalog: VolumeCatalog;
+  readonly #clock: Clock;
+  /** By ID. Taken after the volume's lock, never before. */
+  readonly #lock = new KeyedLock();
+
+  constructor(catalog: VolumeCatalog, clock: Clock) {
+    this.#dir = catalog.path(STAGED);
+    this.#catalog = catalog;
+    this.#clock = clock;
+  }
+
+  /** Puts back each volume whose replacement was interrupted. */
+  async open(): Promise<void> {
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+      // The daemon must start on a full disk. `staged` creates the directory too.
+      if (!isDiskFull(error)) throw error;
+    });
+    for (const entry of (await this.#entries()).filter((each) => each.endsWith(OLD))) {
+      const old = join(this.#dir, entry);
+      const record = await readVolume(old);
+      if (record === "damaged") continue;
+      const path = this.#catalog.path(record.name);
+      if (await exists(path)) await this.#catalog.discard(old);
+      else await rename(old, path);
+    }
+  }
+
+  async staged(id: string, { labels, name, options }: VolumeTemplate): Promise<StoredVolume> {
+    const path = this.#path(id);
+    checkVolumeName(name);
+    // Options from another node or a backup must not mount a path of this host.
+    if (isExternal({ options }) || Object.hasOwn(options, "device"))
+      throw invalid(`cannot receive volume ${name}: it has options that mount other storage`);
+    const record = { name, labels, options, createdAtMs: this.#clock.now(), containerId: "" };
+    const prepare = async (): Promise<void> => {
+      await mkdir(this.#dir, { recursive: true, mode: 0o700 });
+      if (!(await exists(path))) return createVolumeDir(record, { path, temporary: this.temporary() });
+      await rm(join(path, COMPLETE), { force: true });
+      await writeRecord(path, record);
+    };
+    await this.#lock.run(id, prepare).catch((error: unknown) => {
+      throw wrapDiskFullError(error, path);
+    });
+    return { record, path };
+  }
+
+  async complete(id: string, options?: { readonly inPlace: boolean }): Promise<void> {
+    const path = this.#path(id);
+    const content = options?.inPlace === true ? IN_PLACE : "";
+    await this.#lock
+      .run(id, () => writeAtomic(join(path, COMPLETE), content, { sync: true }))
+      .catch((error: unknown) => {
+        throw wrapDiskFullError(error, path);
+      });
+  }
+
+  isComplete(id: string): Promise<boolean> {
+    return exists(join(this.#path(id), COMPLETE));
+  }
+
+  async keepOnly(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    const remove = async (path: string): Promise<void> => {
+      if (!(await exists(path))) return;
+      const record = await readVolume(path);
+      if (record !== "damaged") await (await this.#catalog.backends.of(record)).detach({ record, path }, signal);
+      await this.#catalog.discard(path);
+    };
+    for (const id of await this.#entries())
+      if (!ids.has(id) && !id.endsWith(OLD)) await this.#lock.run(id, () => remove(join(this.#dir, id)));
+  }
+
+  async checkSpace(needBytes: number, what: string): Promise<void> {
+    checkSpace(await statfs(dirname(this.#dir)), { needBytes, what });
+  }
+
+  temporary(): string {
+    return this.#catalog.temporary();
+  }
+
+  /** Calls `use` with the staged copy, which nothing changes meanwhile. Throws unless it is complete. */
+  withComplete(of: { readonly id: string; readonly name: string }, use: (copy: CompleteCopy) => Promise<void>): Promise<void> {
+    return this.#lock.run(of.id, async () => {
+      const path = this.#path(of.id);
+      const record = await readVolume(path);
+      if (record === "damaged" || record.name !== of.name || !(await this.isComplete(of.id)))
+        throw new SwarmError(
+          "FailedPrecondition",
+          `the received copy of volume ${of.name} is missing or incomplete on this node; choose a copy with "tsswarm volume use", or restore a backup`,
+        );
+      await use({ record, path, inPlace: (await readFile(join(path, COMPLETE), "utf8")) === IN_PLACE });
+    });
+  }
+
+  /** Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. */
+  async install(staged: StoredVolume, record: VolumeRecord): Promise<void> {
+    const catalog = this.#catalog;
+    const path = catalog.path(record.name);
+    const old = `${staged.path}${OLD}`;
+    const replaces = catalog.get(record.name) !== undefined;
+    try {
+      await writeRecord(staged.path, record);
+      if (replaces) await rename(path, old);
+      await rename(staged.path, path).catch(async (error: unknown) => {
+        if (replaces) await rename(old, path);
+        throw error;
+      });
+    } catch (error) {
+      throw creationError(error, path);
+    }
+    try {
+      await Promise.all([syncDirectory(dirname(path)), syncDirectory(this.#dir)]);
+    } finally {
+      catalog.adopt(record);
+    }
+    if (replaces) await catalog.discard(old);
+    await rm(join(path, COMPLETE), { force: true });
+  }
+
+  #entries(): Promise<readonly string[]> {
+    return readdir(this.#dir).catch((error: unknown) => {
+      if (diskErrorCode(error) === "ENOENT") return [];
+      throw error;
+    });
+  }
+
+  #path(id: string): string {
+    if (!ID.test(id) || id.endsWith(OLD)) throw invalid(`invalid staged copy ID ${JSON.stringify(id.slice(0, 200))}`);
+    return join(this.#dir, id);
+  }
+}
