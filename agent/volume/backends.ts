@@ -55,7 +55,9 @@ export class VolumeBackends {
     const kind = kindOf(record);
     const backend = this.#loaded.get(kind) ?? this.#loaders[kind === "plugin" ? kind : "sized"]?.();
     if (backend === undefined)
-      return Promise.reject(new SwarmError("InvalidArgument", `volume ${record.name}: ${kind} volumes are not supported here`));
+      return Promise.reject(
+        new SwarmError("InvalidArgument", `volume ${record.name}: ${kind} volumes are not supported here`),
+      );
     this.#loaded.set(kind, backend);
     return backend;
   }

@@ -168,7 +168,10 @@ export class VolumeCatalog {
     };
     if (isAnonymous(record)) return this.discard(path).then(onGone);
     // A recorded removal gives up a home and lets a task start empty, which removing a spare copy must never do.
-    if (isSpare(record)) await this.discard(path).then(onGone).then(() => syncDirectory(this.#options.dir));
+    if (isSpare(record))
+      await this.discard(path)
+        .then(onGone)
+        .then(() => syncDirectory(this.#options.dir));
     else await this.removals.remove({ name, path }, onGone);
     this.changed.raise();
   }

@@ -75,7 +75,11 @@ export class VolumeContent {
     await this.#tool.fill({ data, beside: data, subpath, scratch, lasting: record.containerId === "" }, image, signal);
   }
 
-  async #fillRoot(record: VolumeRecord, { image, isMounted, path, scratch }: FillRequest, signal: AbortSignal): Promise<void> {
+  async #fillRoot(
+    record: VolumeRecord,
+    { image, isMounted, path, scratch }: FillRequest,
+    signal: AbortSignal,
+  ): Promise<void> {
     const data = join(path, DATA);
     if (isReadOnly(record)) return;
     // Skip these checks for a mounted volume, because an unresponsive file server would block one of the daemon's

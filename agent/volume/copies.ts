@@ -73,7 +73,9 @@ export class LocalCopies implements VolumeCopies {
       const copy = copyOf(record);
       checkCopyable(record);
       if (copy.epoch !== epoch)
-        throw failed(`cannot move volume ${name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`);
+        throw failed(
+          `cannot move volume ${name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`,
+        );
       if (copy.state === "sealed") return volume;
       checkMountable(record);
       // A container registers before it waits for the lock, so it is either seen here or sees the seal.
@@ -89,7 +91,8 @@ export class LocalCopies implements VolumeCopies {
     const { record } = volume;
     checkCopyable(record);
     if (by.overwrite || isSupersededIn(record, by.lineage)) return;
-    const isUnused = copyOf(record).state === "active" && !(await (await this.#catalog.backends.of(record)).hasData(volume));
+    const isUnused =
+      copyOf(record).state === "active" && !(await (await this.#catalog.backends.of(record)).hasData(volume));
     if (isUnused) return;
     throw failed(
       `the node already has a volume ${name} with data of its own; remove it there with "tsswarm volume rm ${name}", or use another name or node`,
@@ -136,7 +139,9 @@ export class LocalCopies implements VolumeCopies {
   async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
     const volume = this.#catalog.get(name);
     if (volume === undefined)
-      throw failed(`volume ${name} is missing from this node: restore ${this.#catalog.path(name)}, or choose another copy with "tsswarm volume use"`);
+      throw failed(
+        `volume ${name} is missing from this node: restore ${this.#catalog.path(name)}, or choose another copy with "tsswarm volume use"`,
+      );
     checkCopyable(volume.record);
     await (await this.#catalog.backends.of(volume.record)).activate?.(volume, signal);
     await this.#forgetRemoval(name);
@@ -178,8 +183,11 @@ export class LocalCopies implements VolumeCopies {
 /** Throws FailedPrecondition for a volume whose data is not on this node. */
 export function checkCopyable(record: VolumeRecord): void {
   if (!isExternal(record)) return;
-  const where = record.driver === undefined ? "on the storage that its options mount" : `stored by plugin ${record.driver}`;
-  throw failed(`volume ${record.name} cannot be moved, backed up or replaced: its data is ${where}; use that storage's own tools`);
+  const where =
+    record.driver === undefined ? "on the storage that its options mount" : `stored by plugin ${record.driver}`;
+  throw failed(
+    `volume ${record.name} cannot be moved, backed up or replaced: its data is ${where}; use that storage's own tools`,
+  );
 }
 
 function failed(message: string): SwarmError {

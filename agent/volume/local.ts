@@ -8,6 +8,7 @@ import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts"
 import type { Notifier } from "../../proto/base/notifier.ts";
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
 import { checkVolumeDriver, checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
@@ -119,7 +120,8 @@ export class LocalVolumes {
   /** Sorted by name. */
   list(): readonly Volume[] {
     const counts = this.#users.counts();
-    return this.#catalog.all()
+    return this.#catalog
+      .all()
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((record) => this.#show(record, isSpare(record) ? this.#usersOf(record).length : counts.get(record.name)));
   }
@@ -240,7 +242,10 @@ export class LocalVolumes {
 
   /** Releases the volumes of all containers that are not in this set. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const owners = this.#catalog.all().map((record) => record.containerId).filter((id) => id !== "");
+    const owners = this.#catalog
+      .all()
+      .map((record) => record.containerId)
+      .filter((id) => id !== "");
     for (const id of new Set([...this.#users.ids(), ...owners])) {
       if (containerIds.has(id)) continue;
       try {
@@ -329,10 +334,14 @@ export class LocalVolumes {
 }
 
 /** Driver options can make a volume any path of the host. */
-function checkStack({ labels, name, options }: VolumeRecord, stack: string): void {
+function checkStack({ driver, labels, name, options }: VolumeRecord, stack: string): void {
   const isOwn = labels[STACK_LABEL] === stack;
-  if (isOwn && Object.keys(options).length === 0) return;
-  const problem = isOwn ? "has driver options" : `does not belong to stack ${stack}`;
+  if (isOwn && driver === undefined && hasOnlySizedOptions(options)) return;
+  const problem = isOwn
+    ? driver === undefined
+      ? "has driver options"
+      : `belongs to plugin ${driver}`
+    : `does not belong to stack ${stack}`;
   throw new SwarmError(
     "PermissionDenied",
     `volume ${name} exists on this node and ${problem}: use another name, or deploy again with the grant volume=${name}`,

@@ -150,7 +150,9 @@ export class VolumeReporter {
         signal,
       );
     }
-    return new Map(reports.filter(({ present }) => present).map((report) => [report.name, { ...report, removed: false }]));
+    return new Map(
+      reports.filter(({ present }) => present).map((report) => [report.name, { ...report, removed: false }]),
+    );
   }
 }
 

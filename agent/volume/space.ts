@@ -3,7 +3,7 @@
 import type { StatsFs } from "node:fs";
 import { NEARLY_FULL_PERCENT } from "../../proto/base/disk-full.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { FMT } from "FMTPATH";
+import { printDecimalBytes } from "../../proto/base/units.ts";
 
 /** For directories, metadata and what the volume gains while it is copied. */
 const MARGIN = 1.05;
@@ -19,6 +19,6 @@ export function checkSpace(
   if (withMargin <= roomBytes) return;
   throw new SwarmError(
     "ResourceExhausted",
-    `not enough disk space for ${what}: it needs ${FMT(withMargin)}, and only ${FMT(roomBytes)} is left before the disk is ${NEARLY_FULL_PERCENT}% full; free some space on the node`,
+    `not enough disk space for ${what}: it needs ${printDecimalBytes(withMargin)}, and only ${printDecimalBytes(roomBytes)} is left before the disk is ${NEARLY_FULL_PERCENT}% full; free some space on the node`,
   );
 }

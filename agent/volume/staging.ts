@@ -109,7 +109,10 @@ export class StagedCopies implements VolumeStaging {
   }
 
   /** Calls `use` with the staged copy, which nothing changes meanwhile. Throws unless it is complete. */
-  withComplete(of: { readonly id: string; readonly name: string }, use: (copy: CompleteCopy) => Promise<void>): Promise<void> {
+  withComplete(
+    of: { readonly id: string; readonly name: string },
+    use: (copy: CompleteCopy) => Promise<void>,
+  ): Promise<void> {
     return this.#lock.run(of.id, async () => {
       const path = this.#path(of.id);
       const record = await readVolume(path);

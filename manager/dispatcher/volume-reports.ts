@@ -1,11 +1,18 @@
 // The dispatcher's volume calls. Validates a node's report and stores it in as many transactions as needed.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { ReportVolumesRequest, ReportVolumesResponse, VolumeReport } from "../../proto/gen/volumes.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import {
+  type ReportVolumesRequest,
+  type ReportVolumesResponse,
+  VolumeDisk_State,
+  type VolumeReport,
+} from "../../proto/gen/volumes.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { isHome } from "../volumes/copies.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
 import { storeReports, withAbsent } from "../volumes/reports.ts";
 
@@ -36,7 +43,23 @@ export function neededVolumes(
 ): { readonly names: readonly string[] } {
   checkNames(names);
   const servicesOf = new VolumeNames(view, currentAndPreviousMounts, plannedServices(view)).on(node);
-  return { names: names.filter((name) => servicesOf(name).length > 0) };
+  return { names: names.filter((name) => servicesOf(name).length > 0 && !wasMovedAway(view, node, name)) };
+}
+
+/** Whether the node's copy is retired, and the copy that replaced it is known to exist. */
+function wasMovedAway(view: ReadTx, node: NormalizedNode, name: string): boolean {
+  const copies = view.volumes.byName(name);
+  const own = copies.find(({ nodeId }) => nodeId === node.id);
+  if (own?.disk?.state !== VolumeDisk_State.RETIRED || own.disk.diverged || isHome(own)) return false;
+  const { epoch, lineage } = own.disk;
+  return copies.some(
+    ({ disk, missing, nodeId }) =>
+      disk?.state === VolumeDisk_State.ACTIVE &&
+      disk.lineage === lineage &&
+      disk.epoch > epoch &&
+      !missing &&
+      view.nodes.get(nodeId)?.status.state === NodeStatus_State.READY,
+  );
 }
 
 function checkNames(names: readonly string[]): void {

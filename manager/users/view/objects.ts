@@ -58,7 +58,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   {
     meta,
     disk: maskOf<VolumeDisk>()(
-      ["state", "lineage", "epoch", "capacityBytes", "replicas", "replicaIntervalMs", "replicatedAtMs"],
+      ["state", "lineage", "epoch", "capacityBytes", "replicas", "replicaIntervalMs", "replicatedAtMs", "diverged"],
       {},
     ),
     activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite"], {}),
