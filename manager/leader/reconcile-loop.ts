@@ -42,6 +42,7 @@ import { SchedulePass } from "../scheduler/schedule.ts";
 import { DeployPass } from "../stacks/deploy-pass.ts";
 import { CredentialsPass } from "../stacks/credentials-pass.ts";
 import type { Store } from "../store/store.ts";
+import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
 
 export interface PassDeps extends RollbackDeps {
@@ -66,6 +67,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
+    new EpochPass(newTaskId),
     new HomePass(),
     new UpdatePass(
       newTaskId,

@@ -10,10 +10,12 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
+import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
   type Rejection,
   rejectedByAffinity,
+  rejectedByBtrfs,
   rejectedByConstraint,
   rejectedByImage,
   rejectedByLevel,
@@ -48,6 +50,7 @@ export function filtersFor({ task, placement }: PlacementRequest): readonly Filt
     constrained(placement.constraints.map(parseConstraint)),
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
+    btrfs(task),
     resources(task),
     ports(task),
     maxReplicas(task, placement.maxReplicasPerNode),
@@ -145,6 +148,21 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
     reason: (count) => `unsupported platform on ${nodes(count)}`,
     refusals: ({ node }) => (fits(node) ? [] : [rejectedByImage(node, offered)]),
   };
+}
+
+function btrfs({ spec }: NormalizedTask): Filter | undefined {
+  const sized = spec.container.mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
+  if (sized === undefined) return undefined;
+  return {
+    accepts: ({ node }) => hasBtrfs(node),
+    reason: (count) => `no btrfs for a volume with a size on ${nodes(count)}`,
+    refusals: ({ node }) => (hasBtrfs(node) ? [] : [rejectedByBtrfs(node, sized.source || sized.target)]),
+  };
+}
+
+/** Whether the node can have volumes with a size. */
+export function hasBtrfs({ description }: NormalizedNode): boolean {
+  return description.volumeSupport?.btrfs === true;
 }
 
 function resources(task: NormalizedTask): Filter {

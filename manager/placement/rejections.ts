@@ -50,6 +50,13 @@ export function rejectedByLevel(node: NormalizedNode, level: number): Rejection 
   };
 }
 
+export function rejectedByBtrfs(node: NormalizedNode, volume: string): Rejection {
+  return {
+    message: `the size of volume ${volume} needs btrfs: the node does not support it`,
+    remedy: `run "tsswarm doctor" on ${nodeName(node)}, and install what it names`,
+  };
+}
+
 export function rejectedByConstraint(node: NormalizedNode, constraint: Constraint): Rejection {
   const { subject, text } = constraint;
   const value = constraintValue(node, constraint);

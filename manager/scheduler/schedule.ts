@@ -25,7 +25,7 @@ const TASKS_MAX = 200;
 const NODE_CHECKS_MAX = 4_000;
 
 /** A change of one of these may let a waiting task find a node. */
-const PLACING_KINDS: ReadonlySet<string> = new Set(["node", "service", "volume", "cluster"]);
+const PLACING_KINDS: ReadonlySet<string> = new Set(["node", "service", "volume", "volumeMove", "cluster"]);
 
 interface Run {
   readonly now: UnixMs;
@@ -51,7 +51,7 @@ export class SchedulePass implements Pass {
   observe(event: StoreEvent): void {
     this.#book.observe(event);
     if (event.kind === "task") this.#task(event.object, event.action === "remove" ? "removed" : event.old);
-    else if (PLACING_KINDS.has(event.kind)) this.#groups.retry("all");
+    else if (PLACING_KINDS.has(event.kind) || isActivateJob(event)) this.#groups.retry("all");
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -184,4 +184,9 @@ function assigned(task: NormalizedTask, load: NodeLoad, now: UnixMs): Normalized
 
 function noted(task: NormalizedTask, error: string): NormalizedTask {
   return task.status.error === error ? task : { ...task, status: { ...task.status, error } };
+}
+
+/** Its error is part of a waiting task's reason. */
+function isActivateJob(event: StoreEvent): boolean {
+  return event.kind === "volumeJob" && event.object.work?.$case === "activate";
 }

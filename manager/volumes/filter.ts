@@ -11,8 +11,9 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { copyId } from "./copies.ts";
-import { cannotTake, hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { copyId, hostOf } from "./copies.ts";
+import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
+import { cannotTake, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
@@ -43,9 +44,35 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
     ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
   );
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
+  const blocked = blockedNodes(tx, task);
+  if (blocked.size === 0) return byData({ ...requested, service });
+  const reason = blockedRequirement(tx, requirementsOf(tx, service, task));
+  return reason === undefined ? avoiding({ ...requested, service }, blocked) : nowhere(reason);
+}
+
+/** Like `byData`, but never accepts the nodes in `blocked`, which maps their IDs to the reason. */
+function avoiding(question: FilterContext, blocked: ReadonlyMap<string, string>): VolumeFilter {
+  const { book, filters } = question;
+  const unblocked: Filter = {
+    accepts: ({ node }) => !blocked.has(node.id),
+    reason: () => "",
+    refusals: ({ node }) =>
+      [blocked.get(node.id) ?? []].flat().map((message) => ({ message, remedy: "use another node or volume name" })),
+  };
+  const rest = byData({ ...question, filters: [...filters, unblocked] }) ?? only(() => true);
+  const otherwiseFit = (): NodeLoad | undefined => [...book.all()].find((load) => acceptsAll(filters, load));
+  return {
+    ...rest,
+    accepts: (load) => unblocked.accepts(load) && rest.accepts(load),
+    refusals: (load) => (unblocked.accepts(load) ? rest : unblocked).refusals(load),
+    obstacle: () => rest.obstacle() ?? blocked.get(otherwiseFit()?.node.id ?? ""),
+  };
+}
+
+function byData(question: FilterContext): VolumeFilter | undefined {
+  const { tx, service, task } = question;
   const uses = usesOf(service, task);
   if (uses.length === 0) return undefined;
-  const question = { ...requested, service };
   const requirements = requirementsOf(tx, service, task);
   if (waitsForVolumes(tx, service)) {
     const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);

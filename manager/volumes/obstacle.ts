@@ -4,7 +4,6 @@ import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
 import type {
   NormalizedNode,
   NormalizedService,
@@ -19,14 +18,16 @@ import { ROUTES } from "../../proto/model/routes/features.ts";
 import { NodeLoad } from "../placement/node-load.ts";
 import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { hostOf } from "./copies.ts";
+import { hasReplicas } from "./replicas/desired.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";
 
 const NODES_NAMED_MAX = 5;
 
-/** Whether the effective policy is `wait`. */
+/** Whether the effective policy is `wait`. It always is for a volume with replicas, which has a failover instead. */
 export function waitsForVolumes(tx: ReadTx, service: NormalizedService): boolean {
-  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait";
+  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" || hasReplicas(tx, service);
 }
 
 /** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
@@ -65,8 +66,12 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
   const forget = `start on an empty volume with "tsswarm volume forget ${copy.name}"`;
-  const leave = `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
-  const use = `choose another copy with ${useCommand(copy.name)}`;
+  const leave = hasReplicas(tx, service)
+    ? `move it with "tsswarm volume move ${copy.name} NODE"`
+    : `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  const use = hasReplicas(tx, service)
+    ? `promote a replica with "tsswarm volume failover ${copy.name}"`
+    : `choose another copy with ${useCommand(copy.name)}`;
   const where = `volume ${copy.name} is on ${host}`;
   if (node === undefined) return `${where}, which was removed from the cluster: ${use}, or ${forget}`;
   if (node.status.state === NodeStatus_State.DOWN)
@@ -97,11 +102,6 @@ export function cannotTake({ remedy, message }: Rejection): string {
 
 export function useCommand(name: string): string {
   return `"tsswarm volume use ${name} NODE"`;
-}
-
-export function hostOf(tx: ReadTx, { hostname, nodeId }: NormalizedVolumeCopy): string {
-  const node = tx.nodes.get(nodeId);
-  return node === undefined ? hostname : nodeName(node);
 }
 
 /** "w1, w2" */

@@ -1,8 +1,10 @@
 // Applies a node's volume report to the stored records, writing only what differs.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
@@ -56,7 +58,7 @@ function storeReport(
   const copy = copyOn(tx, node, report.name);
   const isStored = tx.volumes.get(copy.id) !== undefined;
   if (!isStored && isFull) return true;
-  for (const other of report.removed && isHome(copy) ? withoutHome(tx, copy) : []) {
+  for (const other of report.removed && isHome(copy) && !awaitsStagedCopy(copy) ? withoutHome(tx, copy) : []) {
     if (other.id === copy.id) continue;
     if (!tx.fits(CHANGES_MAX, [other])) return false;
     putCopies(tx, [other]);
@@ -70,17 +72,43 @@ function storeReport(
 }
 
 function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
-  return { ...copy, homeOf: [], hasData: false, stale: false, missing: false };
+  // The staged copy of a pending activation does not depend on the volume that it replaces.
+  if (awaitsStagedCopy(copy)) return { ...copy, disk: undefined };
+  const epochs = { disk: undefined, activation: undefined, retirement: undefined };
+  return { ...copy, ...epochs, homeOf: [], hasData: false, stale: false, missing: false };
 }
 
-function present(copy: NormalizedVolumeCopy, { hasData, shared }: VolumeReport): NormalizedVolumeCopy {
+function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
+  return awaitsActivation(copy) && copy.activation?.stagedId !== "";
+}
+
+function present(copy: NormalizedVolumeCopy, { disk, hasData, shared }: VolumeReport): NormalizedVolumeCopy {
   if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
   // An empty volume recreated under the same name is not the lost one.
-  const missing = copy.missing && copy.hasData && !hasData && isHome(copy);
-  return { ...copy, hasData: copy.hasData || hasData, missing, reported: true, shared };
+  const isRecreated = (disk?.epoch ?? 0) === 0 && (copy.disk?.epoch ?? 0) > 0;
+  const isLost = !hasData && (isRecreated || (copy.missing && (disk?.epoch ?? 0) === 0));
+  const missing = isLost && copy.hasData && isHome(copy) && !awaitsActivation(copy);
+  // A missing home keeps its lineage, which identifies its replicas.
+  if (missing) return { ...copy, missing, reported: true, shared };
+  const isReplicated = (disk?.replicatedAtMs ?? 0) > 0;
+  // Otherwise a directory that was put back by hand would wait for a staged copy that is long gone.
+  const isUndone = !awaitsActivation(copy) && awaitsActivation({ ...copy, disk });
+  const activation = isUndone ? undefined : copy.activation;
+  return {
+    ...copy,
+    activation,
+    disk,
+    hasData: copy.hasData || hasData || isReplicated,
+    missing,
+    reported: true,
+    shared,
+  };
 }
 
 function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): NormalizedVolumeCopy | undefined {
+  if (removed ? awaitsStagedCopy(copy) : awaitsActivation(copy)) return { ...copy, disk: undefined };
+  // A replaced copy on a disk that is not mounted must still be retired when it returns.
+  if (!removed && copy.retirement !== undefined) return { ...copy, hasData: false, missing: false, reported: false };
   if (removed || !isHome(copy)) return undefined;
   // A record derived from a task may exist before the node has created the volume.
   return copy.reported ? { ...copy, missing: true } : copy;
@@ -88,5 +116,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
   const flags = ["hasData", "missing", "reported", "shared", "stale"] as const;
+  const epochs = ["disk", "activation", "retirement"] as const;
+  if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);
 }

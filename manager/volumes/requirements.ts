@@ -5,6 +5,7 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
+import { whyBlocked } from "./epochs/blocked.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
@@ -60,7 +61,10 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   const shared = allowed.filter((copy) => copy.shared);
   if (shared.length > 0) return [anyOf(use, shared)];
   const found = allowed.filter(({ hasData, stale }) => hasData && !stale);
-  return found.length === 0 ? [] : [{ name: use.name, copies: found, isAmbiguous: found.length > 1 }];
+  const usable = found.filter((copy) => whyBlocked(tx, copy) === undefined);
+  if (usable.length > 0) return [{ name: use.name, copies: usable, isAmbiguous: usable.length > 1 }];
+  // Blocked copies show that the data exists, so the task waits rather than starting empty.
+  return found.length === 0 ? [] : [anyOf(use, found)];
 }
 
 /** Prefers homes that are in use. Among several unused ones, there is no way to tell which has the newest data. */

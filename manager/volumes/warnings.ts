@@ -16,8 +16,8 @@ import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isHome } from "./copies.ts";
-import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { hostOf, isHome } from "./copies.ts";
+import { nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
 import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
 

@@ -2,7 +2,7 @@
 
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
-import type { VolumeActivation, VolumeCopy, VolumeDisk } from "../../../proto/gen/volumes.ts";
+import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Mask, maskOf } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
@@ -62,6 +62,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
       {},
     ),
     activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite"], {}),
+    retirement: maskOf<VolumeRetirement>()(["lineage", "epoch"], {}),
   },
 );
 

@@ -3,6 +3,7 @@
 import { type ServiceSpec, UpdateConfig_FailureAction } from "../../gen/specs.ts";
 import { FEW_PORTS_MAX } from "../network/port.ts";
 import { DEFAULT_BRIDGE } from "../task/networks.ts";
+import { sizedOptionsOf } from "../volume/sized.ts";
 import { parseConstraint, parseSpread } from "./constraint.ts";
 
 /** Each key names a value in errors. */
@@ -19,6 +20,7 @@ export const NEWER_VALUES: Readonly<Record<string, (spec: ServiceSpec) => boolea
   [`publishing more than ${FEW_PORTS_MAX} ports`]: ({ endpoint }) => (endpoint?.ports.length ?? 0) > FEW_PORTS_MAX,
   'a mount path with ".."': ({ task }) =>
     task?.container?.mounts.some(({ source, target }) => `${source}/${target}`.split("/").includes("..")),
+  "a volume with a size": ({ task }) => task?.container?.mounts.some((mount) => sizedOptionsOf(mount) !== undefined),
   'the rollback failure action "rollback"': ({ rollback }) =>
     rollback?.failureAction === UpdateConfig_FailureAction.ROLLBACK,
 };

@@ -1,7 +1,7 @@
 // Parses the local driver's options `size`, `replicas` and `replica-interval`. A volume with a size is a btrfs file
 // system in a preallocated file.
 
-import { invalid, unlessInvalid } from "../../base/errors.ts";
+import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
 
@@ -63,17 +63,24 @@ function parseCapacity(text: string): number {
   const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
   if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;
   const range = `from ${printBytes(CAPACITY_BYTES_MIN)} to ${printBytes(CAPACITY_BYTES_MAX)}`;
-  throw invalid(text, "option size", `a size ${range}, such as 10G`);
+  throw invalidOption({ key: "size", text }, `a size ${range}, such as 10G`);
 }
 
 function parseReplicas(text: string): number {
   if (/^[1-9]$/.test(text) && Number(text) <= REPLICAS_MAX) return Number(text);
-  throw invalid(text, "option replicas", `a number from 1 to ${REPLICAS_MAX}, which includes the volume itself`);
+  throw invalidOption(
+    { key: "replicas", text },
+    `a number from 1 to ${REPLICAS_MAX}, which includes the volume itself`,
+  );
 }
 
 function parseInterval(text: string): number {
   const ms = unlessInvalid(() => parseDuration(text)) ?? 0;
   if (ms >= REPLICA_INTERVAL_MIN_MS && ms <= REPLICA_INTERVAL_MAX_MS) return ms;
   const range = `from ${printDuration(REPLICA_INTERVAL_MIN_MS)} to ${printDuration(REPLICA_INTERVAL_MAX_MS)}`;
-  throw invalid(text, "option replica-interval", `a duration ${range}, such as 60s`);
+  throw invalidOption({ key: "replica-interval", text }, `a duration ${range}, such as 60s`);
+}
+
+function invalidOption({ key, text }: { readonly key: string; readonly text: string }, expected: string): SwarmError {
+  return invalid(`invalid option ${key} ${JSON.stringify(text.slice(0, 80))}: it must be ${expected}`);
 }

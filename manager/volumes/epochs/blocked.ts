@@ -1,0 +1,64 @@
+// Decides whether a task may start on a copy, given the states and epochs of its lineage, and explains why not. The
+// volume policy does not override this.
+
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { hostOf } from "../copies.ts";
+import { operationOn } from "./busy.ts";
+import { epochJobsOf } from "./jobs.ts";
+
+/**
+ * Returns undefined if tasks may use the copy. A reason that starts with "volume" needs an operator, and fails the
+ * commands that wait for the task (proto/model/volume/wait.ts).
+ */
+export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
+  if (copy.disk === undefined && copy.activation === undefined && copy.retirement === undefined) return undefined;
+  if (awaitsActivation(copy)) return whyPending(tx, copy);
+  const { name } = copy;
+  const host = hostOf(tx, copy);
+  const where = `volume ${name} on ${host}`;
+  const state = diskStateOf(copy);
+  if (state === VolumeDisk_State.REPLICA)
+    return `${where} is a replica: promote it with "tsswarm volume failover ${name}"`;
+  const useIt = `use this copy, without any later changes, with "tsswarm volume use ${name} ${host}"`;
+  if (state === VolumeDisk_State.SEALED)
+    return operationOn(tx, name)?.kind === "move"
+      ? `it is waiting for the move of volume ${name}`
+      : `${where} was locked by a move that may have finished: bring back the node with the newer copy, or ${useIt}`;
+  const relatives = relativesOf(tx, copy);
+  const isBehind = relatives.some((other) => epochOf(other) > epochOf(copy));
+  if (state === VolumeDisk_State.RETIRED || copy.retirement !== undefined || isBehind)
+    return `${where} was replaced by a newer copy: bring back the node that has it, or ${useIt}`;
+  const twin = relatives.find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
+  if (twin === undefined) return undefined;
+  return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}: choose the right copy with "tsswarm volume use ${name} NODE"`;
+}
+
+/** The other copies of the same lineage. */
+export function relativesOf(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
+  const lineage = lineageOf(copy);
+  return lineage === "" ? [] : tx.volumes.byName(copy.name).filter((o) => o.id !== copy.id && lineageOf(o) === lineage);
+}
+
+function isTwin(tx: ReadTx, other: NormalizedVolumeCopy): boolean {
+  return diskStateOf(other) === VolumeDisk_State.ACTIVE && !other.missing && tx.nodes.get(other.nodeId) !== undefined;
+}
+
+function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+  const host = hostOf(tx, copy);
+  const node = tx.nodes.get(copy.nodeId);
+  const failed = `volume ${copy.name} cannot be activated on ${host}`;
+  const use = `choose another copy with "tsswarm volume use ${copy.name} NODE"`;
+  if (node === undefined) return `${failed}, which was removed from the cluster: ${use}`;
+  if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down: bring ${host} back, or ${use}`;
+  const error = activationErrorOf(tx, copy);
+  return error === "" ? `it is waiting for ${host} to activate volume ${copy.name}` : `${failed}: ${error}`;
+}
+
+/** Why the latest attempt to activate the copy failed, or empty. */
+export function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+  return epochJobsOf(tx, copy).find(({ work }) => work?.$case === "activate")?.status.error ?? "";
+}

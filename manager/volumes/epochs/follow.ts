@@ -1,0 +1,52 @@
+// Handles an active copy with an epoch that this state never assigned, as after a restore of the cluster's state: the
+// homes of older copies move to it.
+
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { isHome, withHome } from "../copies.ts";
+import { whyBlocked } from "./blocked.ts";
+import { operationOn } from "./busy.ts";
+
+/** Returns the records to write, or none. */
+export function followHighestEpoch(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
+  const copies = tx.volumes.byName(name);
+  const candidates = copies.filter((copy) => isUnexpected(copy) && tx.nodes.get(copy.nodeId) !== undefined);
+  for (const winner of candidates.toSorted((a, b) => epochOf(b) - epochOf(a))) {
+    if (whyBlocked(tx, winner) !== undefined) continue;
+    const losers = copies.filter((home) => isHome(home) && home.id !== winner.id && yieldsTo(tx, { home, winner }));
+    // It stays unexpected while it is no home, because an older home may have yet to report its lineage.
+    if (losers.length === 0 && !isHome(winner)) continue;
+    const activation = { lineage: lineageOf(winner), epoch: epochOf(winner), stagedId: "", overwrite: false };
+    const services = losers.flatMap(({ homeOf }) => homeOf);
+    return withHome(tx, { ...winner, activation, hasData: true }, services).map((copy) =>
+      copy.id === winner.id ? copy : { ...copy, activation: undefined },
+    );
+  }
+  return [];
+}
+
+function isUnexpected(copy: NormalizedVolumeCopy): boolean {
+  const isAhead = (copy.disk?.epoch ?? 0) > (copy.activation?.epoch ?? 0);
+  return isAhead && !copy.missing && diskStateOf(copy) === VolumeDisk_State.ACTIVE;
+}
+
+/**
+ * A home outside the winner's lineage may be an unrelated volume, so it yields only on other evidence, and is never
+ * retired for it.
+ */
+function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>): boolean {
+  if (epochOf(home) >= epochOf(winner)) return false;
+  if (lineageOf(home) === lineageOf(winner)) return true;
+  if (isHome(winner) && !winner.homeOf.some((name) => home.homeOf.includes(name))) return false;
+  if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";
+  const node = tx.nodes.get(winner.nodeId);
+  if (restoreHoldOf(tx) === undefined || node === undefined) return false;
+  return home.homeOf
+    .flatMap((name) => liveServiceNamed(tx, name) ?? [])
+    .every(({ spec }) => meetsPlacement(node, spec.task.placement));
+}
