@@ -28,7 +28,14 @@ import { Journal } from "./journal.ts";
 import { ManagerAddresses } from "./managers.ts";
 import { ShutdownNotice } from "./shutdown-notice.ts";
 import { StatusReporter } from "./status-reporter.ts";
-import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFollower, runSession } from "./session.ts";
+import {
+  type ImageFollower,
+  type NetworkFollower,
+  type Redirect,
+  type VolumeFollower,
+  type VolumeJobFollower,
+  runSession,
+} from "./session.ts";
 import type { RouterLink } from "./router-link.ts";
 import { Streams } from "./streams.ts";
 import { type ServeApi, type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";
@@ -77,6 +84,8 @@ export interface AgentOptions {
   readonly images?: ImageFollower;
   /** Reports this node's volumes. */
   readonly volumes?: VolumeFollower;
+  /** Runs the volume jobs that the leader assigns. */
+  readonly volumeJobs?: VolumeJobFollower;
   /** Serves this node's resource usage. */
   readonly stats?: ServeStats;
   /** Serves connections to this node's Docker API that the leader relays. */
@@ -339,6 +348,7 @@ export class Agent {
             networks,
             images,
             volumes: this.#options.volumes,
+            volumeJobs: this.#options.volumeJobs,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
             allowJsonLogs: this.#options.allowJsonLogs,

@@ -3,6 +3,7 @@
 
 import { readFile } from "node:fs/promises";
 import { availableParallelism, release } from "node:os";
+import { volumeEngines } from "../native/index.ts";
 import { SwarmError } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
 import type { DataPath, NodeDescription } from "../proto/gen/objects.ts";
@@ -35,6 +36,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     dataPath: options.dataPath,
     diskNearlyFull: options.diskNearlyFull,
     shuttingDown: false,
+    volumeSupport: { ...volumeEngines(), drivers: [] },
   };
 }
 

@@ -33,6 +33,7 @@ export { parseNewTag } from "./image/store/naming.ts";
 export { Transfers } from "./image/transfer/transfers.ts";
 export { createVolumeHandlers, volumeMessage } from "./volume/handlers.ts";
 export { VolumeReporter } from "./volume/reporter.ts";
+export type { VolumeJobs } from "./volume/jobs/jobs.ts";
 export { LocalVolumes } from "./volume/local.ts";
 export { DirectNetworks } from "./network/direct/direct.ts";
 export { Macvlans } from "./network/device/macvlan.ts";

@@ -68,6 +68,8 @@ import { openRouter } from "./router/router.ts";
 import { CapsuleStore } from "./task/capsule-store.ts";
 import { ContainerExecutor } from "./task/executor.ts";
 import { LogShipper } from "./task/shipping/shipper.ts";
+import { jobHandlers } from "./volume/jobs/handlers.ts";
+import { VolumeJobs } from "./volume/jobs/jobs.ts";
 import { LocalVolumes } from "./volume/local.ts";
 import { VolumeReporter } from "./volume/reporter.ts";
 
@@ -125,6 +127,7 @@ export interface AgentComponents {
   readonly logs: ContainerLogs;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
+  readonly volumeJobs: VolumeJobs;
   /** This node's part of the cluster's networks. */
   readonly clusterNetworks: ClusterNetworks;
   /** Serves routes while this node is a router. */
@@ -357,6 +360,7 @@ export async function openAgentComponents(
     cacheBytes: options.buildCacheBytes,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
+  const jobDeps = { volumes, engine, stateDir, runDir, clock, random, logger: logger.child("volumes") };
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,
@@ -381,6 +385,7 @@ export async function openAgentComponents(
     registries,
     volumes,
     volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
+    volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
     clusterNetworks,
     router,
     localNetworks,

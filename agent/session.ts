@@ -35,6 +35,7 @@ import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
+import type { VolumeJobs } from "./volume/jobs/jobs.ts";
 
 const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 20 s that the manager waits for the other nodes. */
@@ -75,6 +76,8 @@ export interface SessionOptions {
   readonly images?: ImageLink | undefined;
   /** If absent, this node does not report volumes. */
   readonly volumes?: VolumeFollower | undefined;
+  /** If absent, this node runs no volume jobs. */
+  readonly volumeJobs?: VolumeJobFollower | undefined;
   /** Called for each session message, including the first. */
   readonly onMessage: (message: SessionMessage) => Promise<void>;
 }
@@ -105,6 +108,8 @@ export interface VolumeFollower {
   run(client: Client<typeof DispatcherService>, sessionId: string, signal: AbortSignal): Promise<void>;
   readonly serve: ServeVolumes;
 }
+
+export type VolumeJobFollower = Pick<VolumeJobs, "report" | "take">;
 
 /** `routed` is set for a routed task, with the time for which earlier calls have waited. */
 type WithdrawTask = (taskId: string, signal: AbortSignal, routed?: { readonly waitedMs: number }) => Promise<void>;
@@ -165,7 +170,8 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     group.spawn(() => follow(options, messages, description));
     group.spawn((stop) => sendHeartbeats(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
-    const { images, networks, volumes } = options;
+    const { images, networks, volumeJobs, volumes } = options;
+    if (volumeJobs !== undefined) group.spawn((stop) => volumeJobs.report(options.client, sessionId, stop));
     if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
     if (networks !== undefined) group.spawn((stop) => followNetworks(networks, sessionId, stop));
@@ -232,6 +238,7 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
   let sequence: string | undefined;
   for await (const message of options.client.assignments({ sessionId }, { signal })) {
     const { logins, redis, tasks } = readAssignments(message, sequence);
+    options.volumeJobs?.take(message);
     options.logins?.take(logins);
     if (redis !== "unchanged") options.onRedis?.(redis);
     await options.worker.assign(tasks);
@@ -307,7 +314,7 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
   const logins = { complete, updated: [] as NormalizedRegistryCredential[], removed: [] as string[] };
   let redis: Assignments["redis"] = complete ? undefined : "unchanged";
   for (const { action, item } of message.changes) {
-    if (item === undefined || item.$case === "volumeJob") continue;
+    if (item === undefined || item.$case === "volumeJob" || item.$case === "stagedIds") continue;
     const isRemoved = action === AssignmentChange_Action.REMOVE;
     if (item.$case === "redisSetting") redis = isRemoved ? undefined : item.value;
     else if (isRemoved) (item.$case === "task" ? tasks : logins).removed.push(item.value.id);

@@ -14,6 +14,7 @@ export { defaultInitPath, defaultShimPath, defaultSupervisorPath } from "./binar
 export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.ts";
 export { type ConfinedExit, type ConfinedProcess, findProgram, startConfined } from "./confine/confine.ts";
 export type { ConfinedMount, ConfinedProgram } from "./confine/policy.ts";
+export { type VolumeEngines, volumeEngines } from "./volume-engines.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {
   type LogLineRecord,

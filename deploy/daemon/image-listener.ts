@@ -1,7 +1,7 @@
-// Serves images to other nodes while this node is in a cluster. Peers learn the port from the leader, so the next one
-// will do unless --image-port is set. While no port is free, the rest of the node works and the listener retries.
+// Serves images and volumes to other nodes while this node is in a cluster. Peers learn the port from the leader, so the
+// next one will do unless --image-port is set. While no port is free, the rest of the node works and the listener retries.
 
-import type { ImagePeers, NodeIdentity } from "../../agent/index.ts";
+import type { ImagePeers, NodeIdentity, VolumeJobs } from "../../agent/index.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { BlobsService } from "../../proto/gen/blobs.ts";
@@ -12,6 +12,7 @@ import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
+import { VOLUME_PIPE } from "../../proto/rpc/volume-pipe.ts";
 import { joinHostPort, splitHostPort } from "./addresses.ts";
 import type { DaemonContext } from "./components.ts";
 import { releaseDefaultImagePort } from "./image-port.ts";
@@ -19,6 +20,7 @@ import { releaseDefaultImagePort } from "./image-port.ts";
 export interface ImageListenerOptions extends DaemonContext {
   readonly identity: NodeIdentity;
   readonly peers: ImagePeers;
+  readonly volumeJobs: Pick<VolumeJobs, "handlers" | "join">;
   /** The host:port of the cluster listener. Images are served on the same host. */
   readonly listenAddr: string;
 }
@@ -27,20 +29,37 @@ const CLOSE_GRACE_MS = 200;
 const RETRY_MS = 10_000;
 /** The default window of 64 KiB costs twice the work and limits throughput on high-latency links. */
 const BULK = { "grpc-node.flow_control_window": 1_048_576 } as const;
+/** On a slow link, a ping waits behind a full window of data. A dead peer is noticed 10 s later than this. */
+const PING_TIMEOUT_MS = 20_000;
+const PIPE = { "grpc-node.flow_control_window": 2_097_152, "grpc.keepalive_timeout_ms": PING_TIMEOUT_MS } as const;
 
 /** Starts image transfers between nodes, and returns a function that stops them. */
 export async function openImageListener(options: ImageListenerOptions): Promise<() => Promise<void>> {
-  const { clock, identity, listenAddr, logger, options: flags, peers } = options;
+  const { clock, identity, listenAddr, logger, options: flags, peers, volumeJobs } = options;
   const { imagePort: port } = flags;
-  const leave = peers.join(({ addr, nodeId }) => {
+  const leaveImages = peers.join(({ addr, nodeId }) => {
     const { credentials: own, options: named } = peerCredentials(identity.tls, nodeId);
     const channel = tlsChannel(addr, { credentials: own, options: { ...named, ...BULK } });
     return { client: createClient(BlobsService, channel), close: () => channel.close() };
   });
-  if (port === 0) return () => Promise.try(leave);
+  const leaveJobs = volumeJobs.join(identity.info.nodeId, ({ addr, nodeId }) => {
+    const { credentials: own, options: named } = peerCredentials(identity.tls, nodeId);
+    const channel = tlsChannel(addr, { credentials: own, options: { ...named, ...PIPE } });
+    return { client: createClient(VOLUME_PIPE, channel), close: () => channel.close() };
+  });
+  const leave = (): Promise<void> => {
+    leaveImages();
+    return leaveJobs();
+  };
+  if (port === 0) return leave;
   const credentials = serverCredentials(() => identity.tls);
-  const server = new RpcServer({ logger: logger.child("images"), callerOf: tlsCallerOf });
+  const server = new RpcServer({
+    logger: logger.child("images"),
+    callerOf: tlsCallerOf,
+    pingTimeoutMs: PING_TIMEOUT_MS,
+  });
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
+  server.add(VOLUME_PIPE, volumeJobs.handlers, { pipe: ["worker", "manager"] });
   const forget = identity.onChange(() => credentials.reload());
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.
@@ -72,7 +91,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   return async () => {
     retries.stop();
     await retried;
-    leave();
+    await leave();
     forget();
     peers.tracker.gate = { port: 0, problem: "" };
     await server.close(CLOSE_GRACE_MS);

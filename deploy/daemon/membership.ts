@@ -64,7 +64,7 @@ export class Membership {
   /** Serializes starting and stopping the manager. */
   #lock: Promise<void> = Promise.resolve();
   #problem = "";
-  /** Stops serving images to other nodes. */
+  /** Stops serving images and volumes to other nodes, and ends volume jobs. */
   #closeImages: () => Promise<void> = () => Promise.resolve();
 
   private constructor(options: MembershipOptions) {
@@ -108,6 +108,7 @@ export class Membership {
           receiveImage({ store: components.images, peers: components.peers, clock }, open, signal),
       },
       volumes: components.volumeReporter,
+      volumeJobs: components.volumeJobs,
       logins: components.logins,
       onRedis: (setting) => components.redis.use(setting),
       allowJsonLogs: () => components.logs.allowJson(),
@@ -134,7 +135,8 @@ export class Membership {
     const membership = new Membership(options);
     const { identity, components } = options;
     const { listenAddr } = options.addresses;
-    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers: components.peers });
+    const { peers, volumeJobs } = components;
+    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers, volumeJobs });
     membership.#run();
     return membership;
   }

@@ -37,6 +37,9 @@ export function checkDescription(description: NodeDescription | undefined): Node
     if (!TEXT.test(key) || key === "" || value.length > LABEL_LENGTH_MAX) throw wrong("label", key);
   if (description.resources !== undefined) checkResources(description.resources);
   if (description.dataPath !== undefined) checkDataPath(description.dataPath);
+  const drivers = description.volumeSupport?.drivers ?? [];
+  const driver = drivers.find((name) => !TEXT.test(name));
+  if (driver !== undefined) throw wrong("volume driver", driver);
   return description;
 }
 

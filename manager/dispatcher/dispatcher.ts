@@ -5,8 +5,10 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type {
+  AssignmentChange,
   AssignmentsMessage,
   DispatcherService,
   PathReport,
@@ -43,6 +45,8 @@ import { checkUpdates, checkProgramPorts } from "./status-reports.ts";
 import { Session } from "./session.ts";
 import type { StreamBroker } from "./stream-broker.ts";
 import { taskFiles } from "./task-files.ts";
+import { type PeerEndpoints, VolumeJobSet, nodesAffectedBy } from "./volume-jobs/job-set.ts";
+import { failOrphanedJobs, jobReports } from "./volume-jobs/job-writes.ts";
 import { neededVolumes, reportVolumes } from "./volume-reports.ts";
 
 const WINDOW_MS = 100;
@@ -64,6 +68,8 @@ export interface DispatcherOptions {
   readonly hosts?: HostsOptions;
   /** Whether a node that is shutting down should wait before it stops its tasks. If unset, it never waits. */
   readonly hasMovingTasks?: (view: ReadTx, node: NormalizedNode) => boolean;
+  /** If unset, volume jobs are sent without their peer's address. */
+  readonly peers?: PeerEndpoints;
 }
 
 export class Dispatcher {
@@ -79,6 +85,8 @@ export class Dispatcher {
   readonly #paths: PathReports;
   /** By node id. Invariant: at most one session per node, and no ended sessions. */
   readonly #sessions = new Map<string, Session>();
+  /** Raised when a volume job may name a node that has been removed. */
+  readonly #jobsOrphaned = new Notifier();
   /** host:port of every manager with a known address. */
   #managers: readonly string[] = [];
   /** Set while the dispatcher runs. */
@@ -121,6 +129,10 @@ export class Dispatcher {
         reportVolumes(store, request, () => this.#current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>
         Promise.try(() => neededVolumes(store.view(), this.#node(nodeOf(caller).nodeId), names)),
+      reportVolumeJobs: async ({ reports, sessionId }, { caller }) => {
+        await this.#writer.write(jobReports(this.#current(caller, sessionId).nodeId, reports));
+        return {};
+      },
       leave: async (_request, { caller }) => {
         const { id } = this.#node(nodeOf(caller).nodeId);
         this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
@@ -176,6 +188,7 @@ export class Dispatcher {
     try {
       group.spawn((stop) => this.#writer.run(stop));
       group.spawn((stop) => this.#life.run(stop));
+      group.spawn((stop) => failOrphanedJobs({ ...this.#options, writer: this.#writer }, this.#jobsOrphaned, stop));
       await group.join();
     } finally {
       unsubscribe();
@@ -192,6 +205,7 @@ export class Dispatcher {
     const { nodeId } = nodeOf(caller);
     const description = checkDescription(request.description);
     const session = this.#register(nodeId, request.sessionId);
+    session.runsVolumeJobs = description.volumeSupport !== undefined;
     const wantsTasks = this.#census.begin(session, request);
     const stream = session.open("session", signal);
     const { store, streams } = this.#options;
@@ -257,20 +271,22 @@ export class Dispatcher {
     const stream = session.open("assignments", signal);
     const set = new AssignmentSet(session.nodeId);
     const logins = new CredentialSet(session.nodeId);
+    const jobs = new VolumeJobSet(session, this.#options.peers);
+    const others = (): readonly AssignmentChange[] => [...logins.changes(store.view()), ...jobs.changes(store.view())];
     const window = new BatchWindow({ clock, windowMs: WINDOW_MS, burst: ASSIGNMENTS_BURST });
     const find = (id: string): NormalizedTask | undefined => store.view().tasks.get(id);
     try {
       await this.#census.untilReported(session.nodeId, stream.signal);
       session.dirty.clear();
-      yield set.complete(store.view().tasks.byNode(session.nodeId), logins.changes(store.view()));
+      yield set.complete(store.view().tasks.byNode(session.nodeId), others());
       for (;;) {
         set.drop(session.dirty, find);
-        if (session.dirty.size === 0 && logins.isCurrent(store.view())) {
+        if (session.dirty.size === 0 && logins.isCurrent(store.view()) && jobs.isCurrent(store.view())) {
           await session.work.wait(stream.signal);
           continue;
         }
         await window.turn(stream.signal);
-        const message = set.difference(session.dirty, find, logins.changes(store.view()));
+        const message = set.difference(session.dirty, find, others());
         if (message !== null) yield message;
         stream.signal.throwIfAborted();
       }
@@ -353,7 +369,11 @@ export class Dispatcher {
 
   /** Wakes the sessions that a commit affects. */
   #observe({ events }: StoreCommit): void {
-    for (const { action, kind, object } of events) {
+    for (const event of events) {
+      const { action, kind, object } = event;
+      this.#checkVolumeJobs(nodesAffectedBy(event, this.#options.store.view()));
+      if (kind === "node" ? action === "remove" : kind === "volumeJob" && action === "create")
+        this.#jobsOrphaned.raise();
       if (kind === "task") {
         const session = this.#sessions.get(object.nodeId);
         session?.dirty.add(object.id);
@@ -371,6 +391,20 @@ export class Dispatcher {
         for (const session of this.#sessions.values()) session.work.raise();
       }
     }
+  }
+
+  /** Call this when the port at which a node serves its peers may have changed. */
+  peerChanged(nodeId: string): void {
+    this.#checkVolumeJobs(
+      this.#options.store
+        .view()
+        .volumeJobs.byPeer(nodeId)
+        .map((job) => job.nodeId),
+    );
+  }
+
+  #checkVolumeJobs(nodeIds: readonly string[]): void {
+    for (const nodeId of nodeIds) this.#sessions.get(nodeId)?.checkVolumeJobs();
   }
 
   /** Returns the published ports that other processes occupy, by node id. Only the leader has this. */

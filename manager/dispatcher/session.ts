@@ -22,6 +22,10 @@ export class Session {
   readonly work: Notifier = new Notifier();
   /** Ids of tasks that may need to be sent to the agent. */
   readonly dirty: Set<string> = new Set();
+  /** Whether the agent described its volume support. */
+  runsVolumeJobs = false;
+  /** Rises whenever the node's volume jobs may have changed. */
+  volumeJobsVersion = 0;
   readonly #ended = new AbortController();
   readonly #streams = new Map<StreamKind, ChildAbort>();
 
@@ -33,6 +37,11 @@ export class Session {
   /** Ends all streams. The agent receives the reason. */
   end(reason: SwarmError): void {
     this.#ended.abort(reason);
+  }
+
+  checkVolumeJobs(): void {
+    this.volumeJobsVersion += 1;
+    this.work.raise();
   }
 
   open(kind: StreamKind, caller: AbortSignal): SessionStream {

@@ -36,7 +36,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
-    if (isHidden(change)) continue;
+    if (isHidden(change) || isJobProgress(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     if (change.kind === "service") drafts.push(...scalingDecision(change));
@@ -52,6 +52,11 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     index,
     place,
   }));
+}
+
+function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind !== "volumeJob" || action !== "update") return false;
+  return old?.status.state === object.status.state && old.status.error === object.status.error;
 }
 
 function draftOf(change: StoreEvent, find: Find): Draft {

@@ -103,11 +103,18 @@ export class LeaderServices {
     const signing = authoredStore(store, log.self.nodeId);
     const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
     this.nodeCa = linearizableWrites(withAuthors(nodeCa), { log, store });
+    this.imageSources = new ImageSources({
+      store,
+      onChange: (nodeId) => {
+        this.#imageCopier.wake();
+        this.dispatcher.peerChanged(nodeId);
+      },
+    });
     this.dispatcher = new Dispatcher({
+      peers: this.imageSources,
       ...{ store, clock, random, streams, ownAddr, hasMovingTasks, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
     });
-    this.imageSources = new ImageSources({ store, onChange: () => this.#imageCopier.wake() });
     this.#imageCopier = new ImageCopier({
       ...{ store, streams, clock, random, logger: logger.child("images") },
       sources: this.imageSources,

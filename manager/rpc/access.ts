@@ -41,6 +41,7 @@ export const ACCESS: AccessTable = {
     taskFiles: NODES,
     reportVolumes: NODES,
     neededVolumes: NODES,
+    reportVolumeJobs: NODES,
     leave: NODES,
   },
   networks: {

@@ -46,6 +46,8 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
     },
     reportVolumes: (request, context) => Promise.try(() => leader(context).handlers.reportVolumes(request, context)),
     neededVolumes: (request, context) => Promise.try(() => leader(context).handlers.neededVolumes(request, context)),
+    reportVolumeJobs: (request, context) =>
+      Promise.try(() => leader(context).handlers.reportVolumeJobs(request, context)),
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
   };
 }

@@ -15,11 +15,19 @@ export const BULK_BLOBS: BlobsService = {
 function encodeChunk(chunk: BlobChunk): Buffer {
   const { data, mediaType } = chunk;
   if (mediaType !== "" || data.length === 0) return BlobsService.read.responseSerialize(chunk);
-  const message = Buffer.allocUnsafe(1 + LENGTH_BYTES_MAX + data.length);
+  return encodeData([data]);
+}
+
+/** Encodes a message whose only field is number 1, with these bytes. */
+export function encodeData(parts: readonly Uint8Array[]): Buffer {
+  let rest = parts.reduce((sum, { length }) => sum + length, 0);
+  const message = Buffer.allocUnsafe(1 + LENGTH_BYTES_MAX + rest);
   let at = message.writeUInt8(DATA_TAG, 0);
-  let rest = data.length;
   for (; rest > 0x7f; rest >>>= 7) at = message.writeUInt8((rest & 0x7f) | 0x80, at);
   at = message.writeUInt8(rest, at);
-  message.set(data, at);
-  return message.subarray(0, at + data.length);
+  for (const part of parts) {
+    message.set(part, at);
+    at += part.length;
+  }
+  return message.subarray(0, at);
 }

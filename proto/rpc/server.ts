@@ -55,6 +55,8 @@ export interface RpcServerOptions {
   readonly ignoresUserHeader?: boolean;
   /** Defaults to true, except for `localCaller`. */
   readonly sendsPings?: boolean;
+  /** Defaults to 5 s. */
+  readonly pingTimeoutMs?: number;
   /** Delays or rejects a call before its request is read. The signal aborts when the call has ended. */
   readonly admit?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** Per connection. A call that has ended or was rejected buffers input until the client closes its stream. */
@@ -91,6 +93,7 @@ export class RpcServer {
       // No keepalive on the Unix socket: a CLI with a blocked terminal cannot answer pings, and the kernel reports its
       // exit.
       ...((options.sendsPings ?? options.callerOf !== localCaller) && KEEPALIVE),
+      ...(options.pingTimeoutMs !== undefined && { "grpc.keepalive_timeout_ms": options.pingTimeoutMs }),
       interceptors: [(method, call) => this.#atHeaders(method.path, call)],
     });
   }

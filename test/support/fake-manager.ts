@@ -94,6 +94,7 @@ export class FakeManager {
     stream: (requests, { signal }) => this.#stream(requests, signal),
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
+    reportVolumeJobs: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => {
       this.onFarewell();

@@ -40,7 +40,7 @@ export class ImageSources {
   readonly handlers: Handlers<ImageSourcesService>;
   readonly locations: ImageLocations;
   readonly #store: Store;
-  readonly #onChange: (() => void) | undefined;
+  readonly #onChange: ((nodeId: string) => void) | undefined;
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node id. */
@@ -49,7 +49,7 @@ export class ImageSources {
   readonly #sent = new Map<string, number>();
 
   /** `onChange` is called after a node reports its images. */
-  constructor({ onChange, store }: { readonly store: Store; readonly onChange?: () => void }) {
+  constructor({ onChange, store }: { readonly store: Store; readonly onChange?: (nodeId: string) => void }) {
     this.#store = store;
     this.#onChange = onChange;
     this.locations = new ImageLocations({ store, directory: this.#directory, inventories: this.#inventories });
@@ -118,7 +118,7 @@ export class ImageSources {
     this.#directory.report(id, { complete, fetching, gone, has });
     if (inventory !== undefined) this.#inventories.replace(id, inventory);
     else if (complete) this.#inventories.forget(id);
-    this.#onChange?.();
+    this.#onChange?.(id);
     return {};
   }
 

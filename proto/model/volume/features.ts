@@ -2,11 +2,12 @@
 
 import type { Feature } from "../feature-finder.ts";
 
+/** Every node reports it, so it must not be what prevents a downgrade. A volume or a destination raises the level. */
 export const VOLUME_SUPPORT: Feature = {
   level: 3,
   what: "a node's support for volumes",
   fields: ["Node.description.volumeSupport?"],
-  otherwise: "leave out at first",
+  otherwise: "leave out",
 };
 
 export const VOLUME_JOBS: Feature = {

@@ -1,6 +1,7 @@
 // The rules for volume jobs that managers and nodes share.
 
-import { type VolumeJob, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
+import { sanitizeLine } from "../../base/sanitize.ts";
+import { type VolumeJob, type VolumeJobStatus, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
 
 /** The programs that copy volumes, named as in `VolumeSupport`. */
 export type VolumeEngine = "btrfs" | "restic" | "rsync";
@@ -24,4 +25,30 @@ export function hasFailed({ status }: HasStatus): boolean {
 
 export function isFinished(job: HasStatus): boolean {
   return hasSucceeded(job) || hasFailed(job);
+}
+
+/** The staged copy that the job needs on its node, or an empty string. */
+export function stagedIdOf({ work }: Pick<VolumeJob, "work">): string {
+  return work !== undefined && "stagedId" in work.value ? work.value.stagedId : "";
+}
+
+/** The most reports in one call. */
+export const JOB_REPORTS_MAX = 100;
+const TEXT_LENGTH_MAX = 1_000;
+const WARNINGS_MAX = 10;
+const SNAPSHOT_ID_LENGTH_MAX = 128;
+
+/** Limits a node's status to what may be stored and printed. */
+export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
+  const line = (text: string, max = TEXT_LENGTH_MAX): string =>
+    sanitizeLine(text.slice(0, max)).slice(0, max).toWellFormed();
+  const bytes = (count: number): number => (count > 0 ? Math.min(Math.round(count), Number.MAX_SAFE_INTEGER) : 0);
+  return {
+    ...status,
+    error: line(status.error),
+    doneBytes: bytes(status.doneBytes),
+    totalBytes: bytes(status.totalBytes),
+    snapshotId: line(status.snapshotId, SNAPSHOT_ID_LENGTH_MAX),
+    warnings: status.warnings.slice(0, WARNINGS_MAX).map((warning) => line(warning)),
+  };
 }

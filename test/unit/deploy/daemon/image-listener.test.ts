@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { ImagePeers, type NodeIdentity } from "../../../../agent/index.ts";
 import { openImageListener } from "../../../../deploy/daemon/image-listener.ts";
+import { jobNode } from "../../../support/volume-jobs.ts";
 import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -50,13 +51,13 @@ async function onTakenPort(t: TestContext, { isImagePortSet }: { readonly isImag
   };
   const telling = peers.tracker.run(leader, over.signal).catch(() => undefined);
   const tls = await (await makeClusterCa({ seed: 3 })).certify({ role: "worker" });
-  const identity = { tls, onChange: () => () => undefined } as unknown as NodeIdentity;
+  const identity = { tls, info: { nodeId: "n1" }, onChange: () => () => undefined } as unknown as NodeIdentity;
   const other = await serverBeforeFreePort();
   const { port } = other.address() as AddressInfo;
   const clock = new ManualClock();
   const stateDir = mkdtempSync(join(tmpdir(), "image-listener-"));
   const close = await openImageListener({
-    ...{ ...surroundings, clock, identity, peers, listenAddr: "127.0.0.1:2377" },
+    ...{ ...surroundings, clock, identity, peers, volumeJobs: jobNode().jobs, listenAddr: "127.0.0.1:2377" },
     options: { ...parseDaemonOptions(["--image-port", String(port), "--state-dir", stateDir]), isImagePortSet },
   });
   t.after(async () => {

@@ -38,6 +38,7 @@ const ACCESS = {
   taskFiles: ["local"],
   reportVolumes: ["local"],
   neededVolumes: ["local"],
+  reportVolumeJobs: ["local"],
   leave: ["local"],
 } as const;
 
@@ -79,6 +80,7 @@ async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
     },
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
+    reportVolumeJobs: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({}),
   };

@@ -26,7 +26,7 @@ const worker = ["worker"] as const;
 const ACCESS = {
   ...{ session: worker, heartbeat: worker, updateTaskStatus: worker },
   ...{ assignments: worker, stream: worker, taskFiles: worker, leave: worker },
-  ...{ reportVolumes: worker, neededVolumes: worker },
+  ...{ reportVolumes: worker, neededVolumes: worker, reportVolumeJobs: worker },
 };
 
 async function serving(

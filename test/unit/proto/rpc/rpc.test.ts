@@ -35,6 +35,7 @@ const access = {
   taskFiles: everyone,
   reportVolumes: everyone,
   neededVolumes: everyone,
+  reportVolumeJobs: everyone,
   leave: everyone,
 };
 
@@ -58,6 +59,7 @@ async function withServer(
     },
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
+    reportVolumeJobs: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({}),
     ...overrides,

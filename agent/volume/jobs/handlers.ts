@@ -1,0 +1,46 @@
+// The handler for each kind of volume job. Each is loaded when its first job arrives.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { ContainerEngine } from "../../engine/engine.ts";
+import type { LocalVolumes } from "../local.ts";
+import type { JobHandler } from "../types.ts";
+
+export interface JobDeps {
+  readonly volumes: LocalVolumes;
+  readonly engine: ContainerEngine;
+  readonly stateDir: string;
+  readonly runDir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** "copy" is for plain volumes. */
+type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
+
+const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
+  // One line per kind: `kind: async (deps) => (await import("…")).handler(deps),`
+};
+
+/** Returns a function that finds a job's handler. There is one instance for each kind. */
+export function jobHandlers(deps: JobDeps): (job: VolumeJob) => Promise<JobHandler> {
+  const loaded = new Map<JobKind, Promise<JobHandler>>();
+  return ({ work }) => {
+    const kind = work?.$case === "copy" && work.value.sized ? "sizedCopy" : work?.$case;
+    const load = kind && LOADERS[kind];
+    if (kind === undefined || load === undefined)
+      return Promise.reject(new SwarmError("FailedPrecondition", "this node cannot run the volume job; upgrade it"));
+    const handler =
+      loaded.get(kind) ??
+      load(deps).catch((error: unknown) => {
+        loaded.delete(kind);
+        throw error;
+      });
+    loaded.set(kind, handler);
+    return handler;
+  };
+}

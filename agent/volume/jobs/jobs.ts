@@ -1,0 +1,188 @@
+// Runs the volume jobs that the leader assigns to this node, and serves those for which it is the peer. Jobs continue
+// without a session. They are not stored: after a restart, the leader sends the unfinished ones again.
+
+import type { Duplex } from "node:stream";
+import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
+import { AssertionError } from "../../../proto/base/assert.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
+import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
+import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Handlers } from "../../../proto/rpc/methods.ts";
+import type { PipeFrame, VolumePipeService } from "../../../proto/rpc/volume-pipe.ts";
+import type { JobHandler, JobRun, VolumeStaging } from "../types.ts";
+import { Activities } from "./activities.ts";
+import { type AssignedJob, AssignedJobs } from "./assigned.ts";
+import { type PeerLink, openPipe, servePipe } from "./pipe.ts";
+import { type JobLeader, JobReports } from "./reports.ts";
+import { StagedSweeper } from "./staged-sweeper.ts";
+
+const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
+const PIPES_PER_JOB_MAX = 8;
+const FIRST_FRAME_MS_MAX = 10_000;
+const STOP_MS_MAX = 10_000;
+
+/** The link must accept only the node with this ID. */
+export type DialPeer = (peer: { readonly addr: string; readonly nodeId: string }) => PeerLink;
+
+export interface VolumeJobsOptions {
+  readonly handlerOf: (job: VolumeJob) => Promise<JobHandler>;
+  readonly staging: Pick<VolumeStaging, "keepOnly">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Member {
+  readonly nodeId: string;
+  readonly dial: DialPeer;
+  readonly signal: AbortSignal;
+}
+
+export class VolumeJobs {
+  readonly handlers: Handlers<VolumePipeService> = { pipe: (requests, context) => this.#serve(requests, context) };
+  readonly #options: VolumeJobsOptions;
+  readonly #assigned: AssignedJobs;
+  readonly #activities = new Activities();
+  readonly #reports: JobReports;
+  readonly #sweeper: StagedSweeper;
+  /** Set while the node is in a cluster. */
+  #member: Member | undefined;
+
+  constructor(options: VolumeJobsOptions) {
+    this.#options = options;
+    this.#assigned = new AssignedJobs(options.clock);
+    this.#reports = new JobReports(options);
+    this.#sweeper = new StagedSweeper(options);
+  }
+
+  /** Accepts jobs until the returned function is called, which aborts them and waits for them to end. */
+  join(nodeId: string, dial: DialPeer): () => Promise<void> {
+    const { clock, logger } = this.#options;
+    const left = new AbortController();
+    this.#member = { nodeId, dial, signal: left.signal };
+    return async () => {
+      const stopping = new SwarmError("Unavailable", "the daemon is stopping");
+      left.abort(stopping);
+      this.#member = undefined;
+      this.#assigned.clear(stopping);
+      await withDeadline({ clock, ms: STOP_MS_MAX, what: "stopping volume jobs" }, (signal) =>
+        abortable(this.#activities.ended(), signal),
+      ).catch((error: unknown) => logger.warn(errorText(error)));
+    };
+  }
+
+  /** Takes a session's assignments in order, of which the first is complete. */
+  take(message: Pick<AssignmentsMessage, "changes" | "type">): void {
+    const member = this.#member;
+    const added = member && this.#assigned.take(message);
+    if (member === undefined || added === undefined) return;
+    this.#sweep(member);
+    for (const assigned of added) if (assigned.job.nodeId === member.nodeId) void this.#run(assigned, member);
+  }
+
+  /** Reports for one session, until the signal aborts. A failed report does not end the session. */
+  report(leader: JobLeader, sessionId: string, signal: AbortSignal): Promise<void> {
+    return this.#reports.run(leader, sessionId, signal);
+  }
+
+  #sweep({ signal }: Member): void {
+    if (signal.aborted) return;
+    const ids = [...this.#assigned.stagedIds(), ...this.#activities.jobs().map(stagedIdOf)];
+    this.#sweeper.keepOnly(new Set(ids.filter((id) => id !== "")), signal);
+  }
+
+  /** Rejects only if an assertion fails. */
+  async #run(assigned: AssignedJob, member: Member): Promise<void> {
+    const { abort, job } = assigned;
+    // Aborting it when the handler has settled closes the pipes that it left open.
+    const scope = childSignal(abort.signal);
+    const { signal } = scope;
+    let status = VolumeJobStatus.create({ state: RUNNING });
+    const update = (change: Partial<VolumeJobStatus>): void => {
+      if (abort.signal.aborted || isFinished({ status })) return;
+      status = VolumeJobStatus.create({ ...status, ...change });
+      this.#reports.set(job.id, status);
+    };
+    abort.signal.addEventListener("abort", () => this.#reports.forget(job.id), { once: true });
+    const start = async (): ReturnType<JobHandler["run"]> => {
+      const handler = await this.#options.handlerOf(job);
+      signal.throwIfAborted();
+      update({});
+      const connect: JobRun["connect"] = () => this.#connect(assigned, member, signal);
+      return handler.run({ ...assigned.latest, job, signal, progress: update, connect });
+    };
+    try {
+      const result = await this.#activities.run(job, () => this.#activities.inTurn(job, start, signal), signal);
+      update({ ...result, state: SUCCEEDED, error: "" });
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      const about = { volume: job.volume, work: job.work?.$case ?? "", error: errorText(error) };
+      if (!signal.aborted) this.#options.logger.warn("a volume job failed", about);
+      update({ state: FAILED, error: about.error });
+    } finally {
+      scope.abort(new SwarmError("Cancelled", "the volume job has ended"));
+      scope.release();
+      this.#sweep(member);
+    }
+  }
+
+  async #connect(assigned: AssignedJob, { dial }: Member, signal: AbortSignal): Promise<Duplex> {
+    const { id: jobId, peerNodeId: nodeId } = assigned.job;
+    const addr = await this.#assigned.until(() => assigned.latest.peerAddr || undefined, signal);
+    const { peerName, peerProblem } = assigned.latest;
+    if (addr === undefined) {
+      const reason = peerProblem || "it has not connected to the leader; check that its daemon is running";
+      throw new SwarmError("Unavailable", `cannot copy from node ${peerName || nodeId}: ${reason}`);
+    }
+    return openPipe({ link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock }, signal);
+  }
+
+  async *#serve(input: AsyncIterable<PipeFrame>, context: CallContext): AsyncGenerator<PipeFrame, void, undefined> {
+    const requests = input[Symbol.asyncIterator]();
+    const { abort, job } = await this.#authorize(requests, context);
+    const call = childSignal(abort.signal);
+    const hangUp = (): void => call.abort(context.signal.reason);
+    context.signal.addEventListener("abort", hangUp, { once: true });
+    const serve = async (pipe: Duplex, signal: AbortSignal): Promise<void> => {
+      const handler = await this.#options.handlerOf(job);
+      if (handler.serve === undefined) throw new SwarmError("InvalidArgument", "the volume job has no peer");
+      signal.throwIfAborted();
+      await handler.serve(job, pipe, signal);
+    };
+    try {
+      context.signal.throwIfAborted();
+      yield* servePipe(
+        { requests, clock: this.#options.clock },
+        (pipe, signal) => this.#activities.run(job, () => serve(pipe, signal), signal),
+        call.signal,
+      );
+    } catch (error) {
+      // Other errors would be logged as bugs, but these are mostly from disks and programs.
+      if (isSwarmError(error) || error instanceof AssertionError) throw error;
+      throw new SwarmError("Internal", errorText(error), { cause: error });
+    } finally {
+      context.signal.removeEventListener("abort", hangUp);
+      call.abort(new SwarmError("Cancelled", "the pipe was closed"));
+      call.release();
+    }
+  }
+
+  async #authorize(requests: AsyncIterator<PipeFrame>, { caller, signal: parent }: CallContext): Promise<AssignedJob> {
+    const deadline = { clock: this.#options.clock, ms: FIRST_FRAME_MS_MAX, what: "naming the volume job", parent };
+    const first = await withDeadline(deadline, (signal) => abortable(requests.next(), signal));
+    const jobId = first.done === true ? undefined : first.value.jobId;
+    if (jobId === undefined) throw new SwarmError("InvalidArgument", "the first frame must name a volume job");
+    const assigned = await this.#assigned.until(() => this.#assigned.get(jobId), parent);
+    if (assigned === undefined)
+      throw new SwarmError("NotFound", "it has not received the volume job; check its connection to the managers");
+    const { nodeId, peerNodeId } = assigned.job;
+    if (caller.kind !== "node" || caller.nodeId !== nodeId || peerNodeId !== this.#member?.nodeId)
+      throw new SwarmError("PermissionDenied", "the volume job is not between these two nodes");
+    if (this.#activities.jobs().filter(({ id }) => id === jobId).length >= PIPES_PER_JOB_MAX)
+      throw new SwarmError("ResourceExhausted", `a volume job can have at most ${PIPES_PER_JOB_MAX} connections`);
+    return assigned;
+  }
+}
