@@ -3,10 +3,9 @@
 
 import { readFile } from "node:fs/promises";
 import { availableParallelism, release } from "node:os";
-import { volumeEngines } from "../native/index.ts";
 import { SwarmError } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
-import type { DataPath, NodeDescription } from "../proto/gen/objects.ts";
+import type { DataPath, NodeDescription, VolumeSupport } from "../proto/gen/objects.ts";
 import type { GenericResource } from "../proto/gen/specs.ts";
 
 export interface DescribeOptions {
@@ -18,6 +17,7 @@ export interface DescribeOptions {
   /** Undefined if this node is not in a cluster. */
   readonly dataPath: DataPath | undefined;
   readonly diskNearlyFull: boolean;
+  readonly volumeSupport: VolumeSupport;
 }
 
 export async function describeNode(options: DescribeOptions): Promise<NodeDescription> {
@@ -36,7 +36,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     dataPath: options.dataPath,
     diskNearlyFull: options.diskNearlyFull,
     shuttingDown: false,
-    volumeSupport: { ...volumeEngines(), drivers: [] },
+    volumeSupport: options.volumeSupport,
   };
 }
 

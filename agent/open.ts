@@ -9,6 +9,7 @@ import {
   lacksEgressHook,
   openCgroups,
   openContainerRuntime,
+  volumeEngines,
 } from "../native/index.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
@@ -178,6 +179,7 @@ export async function openAgentComponents(
       genericResources: options.genericResources,
       dataPath: await clusterNetworks.dataPath(),
       diskNearlyFull: await isDiskNearlyFull(),
+      volumeSupport: { ...volumeEngines(), drivers: [] },
     });
   const traffic = new TrafficMeter(clock);
   const routerOptions = { clock, logger: logger.child("router") };
@@ -360,7 +362,7 @@ export async function openAgentComponents(
     cacheBytes: options.buildCacheBytes,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
-  const jobDeps = { volumes, engine, stateDir, runDir, clock, random, logger: logger.child("volumes") };
+  const jobDeps = { volumes, stateDir, runDir, clock, random, logger: logger.child("volumes") };
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,

@@ -35,7 +35,6 @@ import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
-import type { VolumeJobs } from "./volume/jobs/jobs.ts";
 
 const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 20 s that the manager waits for the other nodes. */
@@ -109,7 +108,11 @@ export interface VolumeFollower {
   readonly serve: ServeVolumes;
 }
 
-export type VolumeJobFollower = Pick<VolumeJobs, "report" | "take">;
+export interface VolumeJobFollower {
+  take(message: AssignmentsMessage): void;
+  /** Reports the jobs' statuses until the signal aborts. A failed report does not end the session. */
+  report(client: Client<typeof DispatcherService>, sessionId: string, signal: AbortSignal): Promise<void>;
+}
 
 /** `routed` is set for a routed task, with the time for which earlier calls have waited. */
 type WithdrawTask = (taskId: string, signal: AbortSignal, routed?: { readonly waitedMs: number }) => Promise<void>;

@@ -5,13 +5,11 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
-import type { ContainerEngine } from "../../engine/engine.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { JobHandler } from "../types.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
-  readonly engine: ContainerEngine;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -23,7 +21,8 @@ export interface JobDeps {
 type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
 
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
-  // One line per kind: `kind: async (deps) => (await import("…")).handler(deps),`
+  activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
+  retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
 };
 
 /** Returns a function that finds a job's handler. There is one instance for each kind. */
