@@ -20,7 +20,7 @@ export interface JobRun extends VolumeJobAssignment {
   readonly signal: AbortSignal;
   /** Cheap to call: the leader gets the latest value about once a second. */
   readonly progress: (progress: JobProgress) => void;
-  /** Opens a byte stream to the peer's `serve`. It fails with the peer's error, and never ends as if complete. */
+  /** Opens a byte stream to the peer's `serve`. It fails with the peer's error, and ends only once that has succeeded. */
   readonly connect: () => Promise<Duplex>;
 }
 

@@ -58,7 +58,9 @@ export class AssignedJobs {
         continue;
       }
       removed.delete(job.id);
-      const known = this.#jobs.get(job.id);
+      const before = this.#jobs.get(job.id);
+      // A leader that lost the outcome, by a forced new cluster, gets it from another run.
+      const known = before?.abort.signal.aborted === true ? undefined : before;
       const assigned = known ?? { job, latest: item.value, abort: new AbortController() };
       // A new leader does not know the peer's address until the peer has connected to it.
       const isUnknown = item.value.peerAddr === "" && item.value.peerProblem === "";
