@@ -362,7 +362,15 @@ export async function openAgentComponents(
     cacheBytes: options.buildCacheBytes,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
-  const jobDeps = { volumes, stateDir, runDir, clock, random, logger: logger.child("volumes") };
+  const jobDeps = {
+    volumes,
+    containers: () => engine.list(),
+    stateDir,
+    runDir,
+    clock,
+    random,
+    logger: logger.child("volumes"),
+  };
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,

@@ -15,6 +15,8 @@ export { type FileSystemMount, type ImageDirectory, VolumeTool } from "./volume.
 export { type ConfinedExit, type ConfinedProcess, findProgram, startConfined } from "./confine/confine.ts";
 export type { ConfinedMount, ConfinedProgram } from "./confine/policy.ts";
 export { type VolumeEngines, volumeEngines } from "./volume-engines.ts";
+export { type TreeTotals, measureTree, pruneTree, scanTree, syncFileSystem } from "./confine/manifest.ts";
+export { startThawWatchdog } from "./cgroup/thaw-watchdog.ts";
 export { readExitFile } from "./container/exit-file.ts";
 export {
   type LogLineRecord,

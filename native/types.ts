@@ -1,6 +1,7 @@
 // The container runtime interface that the agent uses. At this level a container is a process in namespaces under its
 // own shim, with no notion of services, tasks or images.
 
+import type { ThawControl } from "./cgroup/types.ts";
 import type { CgroupUsage, ControlReader } from "./cgroup/usage.ts";
 import type { RuntimeSpec, SpecResources } from "./container/runtime-spec.ts";
 
@@ -61,6 +62,10 @@ export interface Container {
   unpause(signal: AbortSignal): Promise<void>;
   /** Reads the freezer state from the kernel, so it also reflects pauses by other processes. */
   isPaused(): boolean;
+  /** The number of pauses that this object has begun. */
+  pauseCount(): number;
+  /** Lets another process unpause it. */
+  thawControl(): ThawControl;
   /** Resolves when the container exits. Rejects with Unavailable if it is lost, with no shim and no exit record. */
   wait(signal: AbortSignal): Promise<ExitRecord>;
   exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession>;

@@ -56,13 +56,13 @@ export class StagedCopies implements VolumeStaging {
     }
   }
 
-  async staged(id: string, { labels, name, options }: VolumeTemplate): Promise<StoredVolume> {
+  async staged(id: string, { createdAtMs, labels, name, options }: VolumeTemplate): Promise<StoredVolume> {
     const path = this.#path(id);
     checkVolumeName(name);
     // Options from another node or a backup must not mount a path of this host.
     if (isExternal({ options }) || Object.hasOwn(options, "device"))
       throw invalid(`cannot receive volume ${name}: it has options that mount other storage`);
-    const record = { name, labels, options, createdAtMs: this.#clock.now(), containerId: "" };
+    const record = { name, labels, options, createdAtMs: createdAtMs ?? this.#clock.now(), containerId: "" };
     const prepare = async (): Promise<void> => {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       if (!(await exists(path))) return createVolumeDir(record, { path, temporary: this.temporary() });

@@ -72,7 +72,8 @@ export interface VolumeBackend {
   readonly describe?: (volume: StoredVolume) => Promise<Partial<VolumeDisk>>;
 }
 
-export type VolumeTemplate = Pick<VolumeRecord, "labels" | "name" | "options">;
+export type VolumeTemplate = Pick<VolumeRecord, "labels" | "name" | "options"> &
+  Partial<Pick<VolumeRecord, "createdAtMs">>;
 
 /** A volume while its lock is held. */
 export interface LockedVolume {

@@ -25,6 +25,12 @@ export type OomSource =
   | { readonly kind: "v1"; readonly controlPath: string; readonly eventControlPath: string }
   | { readonly kind: "v2"; readonly eventsPath: string };
 
+/** Writing `text` to `file` thaws a cgroup. */
+export interface ThawControl {
+  readonly file: string;
+  readonly text: string;
+}
+
 /** One cgroup. All methods throw SwarmError. */
 export interface Cgroup {
   /** The path that was passed to create(), such as "/tsswarm/<id>". */
@@ -40,6 +46,8 @@ export interface Cgroup {
   /** Resolves when all processes are frozen. On a timeout, thaws them and rejects with DeadlineExceeded. */
   freeze(signal: AbortSignal): Promise<void>;
   thaw(): void;
+  /** Lets another process do what `thaw` does. */
+  thawControl(): ThawControl;
   isFrozen(): boolean;
   usage(read?: ControlReader): CgroupUsage;
   /** Sends SIGKILL to all processes in the subtree, including frozen ones. Does not wait for them to exit. */

@@ -16,7 +16,7 @@ import {
   writeControl,
 } from "./files.ts";
 import { killListed, rejectOwnCgroup, waitFrozen } from "./kill.ts";
-import type { Cgroup, CgroupDriver, CgroupLayout, OomSource } from "./types.ts";
+import type { Cgroup, CgroupDriver, CgroupLayout, OomSource, ThawControl } from "./types.ts";
 import { type CgroupUsage, type ControlReader, usageV1 } from "./usage.ts";
 import { applyV1, checkV1 } from "./v1-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
@@ -130,6 +130,10 @@ class V1Cgroup implements Cgroup {
 
   thaw(): void {
     writeControl(this.#freezer(), "freezer.state", "THAWED");
+  }
+
+  thawControl(): ThawControl {
+    return { file: join(this.#freezer(), "freezer.state"), text: "THAWED" };
   }
 
   isFrozen(): boolean {

@@ -17,7 +17,7 @@ import {
   writeControl,
 } from "./files.ts";
 import { killListed, rejectOwnCgroup, waitFrozen } from "./kill.ts";
-import type { Cgroup, CgroupDriver, CgroupLayout, DeviceFilter, OomSource } from "./types.ts";
+import type { Cgroup, CgroupDriver, CgroupLayout, DeviceFilter, OomSource, ThawControl } from "./types.ts";
 import { type CgroupUsage, type ControlReader, usageV2 } from "./usage.ts";
 import { missingController } from "./v1-limits.ts";
 import { requiredV2Controllers, valuesV2 } from "./v2-limits.ts";
@@ -146,6 +146,10 @@ class V2Cgroup implements Cgroup {
 
   thaw(): void {
     writeControl(this.v2Dir, "cgroup.freeze", "0");
+  }
+
+  thawControl(): ThawControl {
+    return { file: join(this.v2Dir, "cgroup.freeze"), text: "0" };
   }
 
   isFrozen(): boolean {

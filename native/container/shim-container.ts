@@ -7,6 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { execCgroupDir } from "../cgroup/exec.ts";
 import type { Cgroup } from "../cgroup/types.ts";
+import type { ThawControl } from "../cgroup/types.ts";
 import type { CgroupUsage, ControlReader } from "../cgroup/usage.ts";
 import { readExitFile } from "./exit-file.ts";
 import { FRAME } from "./frames.ts";
@@ -41,6 +42,7 @@ export class ShimContainer implements Container {
   readonly #atEnd = new Set<() => void>();
   #client: ShimClient;
   #released = false;
+  #pauseCount = 0;
 
   constructor(options: ShimContainerOptions) {
     this.id = options.id;
@@ -68,6 +70,7 @@ export class ShimContainer implements Container {
   }
 
   async pause(signal: AbortSignal): Promise<void> {
+    this.#pauseCount += 1;
     await this.#cgroup().freeze(signal);
   }
 
@@ -79,6 +82,14 @@ export class ShimContainer implements Container {
 
   isPaused(): boolean {
     return this.#options.cgroup?.isFrozen() ?? false;
+  }
+
+  pauseCount(): number {
+    return this.#pauseCount;
+  }
+
+  thawControl(): ThawControl {
+    return this.#cgroup().thawControl();
   }
 
   wait(signal: AbortSignal): Promise<ExitRecord> {

@@ -10,8 +10,13 @@
  *     contain passwords and other users can see arguments.
  *   unmount TARGET
  *     Removes all mounts from TARGET.
- *   confine ...
- *     See confine.h. It prints nothing of its own on stdout.
+ *   confine ..., thaw ...
+ *     See confine.h and thaw.h.
+ * These commands print errors on stderr instead:
+ *   measure ..., scan ..., prune ...
+ *     See manifest.h.
+ *   sync DIR
+ *     Writes the file system that contains DIR to disk.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -30,6 +35,8 @@
 #include "../shim/util.h"
 #include "confine.h"
 #include "fill.h"
+#include "manifest.h"
+#include "thaw.h"
 
 static int fill(char **args, struct error *err) {
     cleanup_close int data = open_directory(AT_FDCWD, args[0], err);
@@ -102,15 +109,27 @@ static int unmount(char **args, struct error *err) {
     return mounted;
 }
 
+static int sync_disk(char **args, struct error *err) {
+    cleanup_close int dir = open_directory(AT_FDCWD, args[0], err);
+    if (dir < 0)
+        return -1;
+    return syncfs(dir) < 0 ? error_make(err, errno, "writing to disk") : 0;
+}
+
 static const struct command {
     const char *name;
     int count; /* minimum number of arguments */
     int (*run)(char **args, struct error *err);
+    bool uses_stderr;
 } COMMANDS[] = {
-    {"fill", 5, fill},
-    {"fill-subpath", 5, fill_subpath},
-    {"mount", 4, mount_on},
-    {"unmount", 1, unmount},
+    {"fill", 5, fill, false},
+    {"fill-subpath", 5, fill_subpath, false},
+    {"mount", 4, mount_on, false},
+    {"unmount", 1, unmount, false},
+    {"measure", 1, manifest_measure, true},
+    {"scan", 1, manifest_scan, true},
+    {"prune", 3, manifest_prune, true},
+    {"sync", 1, sync_disk, true},
 };
 
 int main(int argc, char **argv) {
@@ -126,13 +145,18 @@ int main(int argc, char **argv) {
     }
     if (argc > 7 && strcmp(argv[1], "confine") == 0)
         return confine(argv + 2);
+    if (argc > 2 && strcmp(argv[1], "thaw") == 0)
+        return thaw(argv + 2);
     for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof *COMMANDS; i++) {
         if (strcmp(argv[1], COMMANDS[i].name) != 0 || argc - 2 < COMMANDS[i].count)
             continue;
         int result = COMMANDS[i].run(argv + 2, &err);
-        printf("%s\n", result < 0 ? err.text : "ok");
+        if (!COMMANDS[i].uses_stderr)
+            printf("%s\n", result < 0 ? err.text : "ok");
+        else if (result < 0)
+            fprintf(stderr, "%s\n", err.text);
         return result < 0;
     }
-    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount|confine ...\n");
+    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount|confine|thaw|measure|scan|prune|sync ...\n");
     return 2;
 }

@@ -47,6 +47,7 @@ export type FakeCall =
 export class FakeTaskHost {
   /** Applies to every container. */
   isPaused = false;
+  pauseCount = 0;
   readonly processes: Map<string, Process> = new Map();
   /** Container ids with an address. */
   readonly reserved: Set<string> = new Set();
@@ -217,6 +218,8 @@ export class FakeTaskHost {
       exec: ({ args }) => Promise.resolve(this.check === undefined ? session(args) : checkSession(this.check())),
       attach: () => Promise.resolve(session(["live"])),
       isPaused: () => this.isPaused,
+      pauseCount: () => this.pauseCount,
+      thawControl: () => ({ file: "/dev/null", text: "" }),
       resize: () => undefined,
       update: () => undefined,
       usage: () => usageV1(new Map()),

@@ -5,11 +5,13 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { EngineContainer } from "../../engine/types.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { JobHandler } from "../types.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
+  readonly containers: () => readonly EngineContainer[];
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -21,6 +23,7 @@ export interface JobDeps {
 type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
 
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
+  copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
 };

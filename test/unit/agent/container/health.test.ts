@@ -307,6 +307,24 @@ test("a paused task is not checked, and a check that the pause interrupts does n
   });
 });
 
+test("a check that fails after a short pause does not count", async () => {
+  await withTask(async (bench) => {
+    let checks = 0;
+    bench.ground.check = () => 0;
+    await begun(bench);
+    await bench.clock.advance(1_100);
+    await until(bench, ({ status }) => status.state === TaskState.RUNNING);
+    bench.ground.check = () => {
+      checks += 1;
+      bench.ground.pauseCount += 1;
+      return 1;
+    };
+    await bench.clock.advance(20_000);
+    assert.ok(checks > 5);
+    assert.deepEqual([bench.last().status.state, healthOf(bench.last())], [TaskState.RUNNING, Health.HEALTHY]);
+  });
+});
+
 test("a task that exits before it is healthy ends by its exit code and is never reported running", async () => {
   await withTask(async (bench) => {
     bench.ground.check = () => 1;

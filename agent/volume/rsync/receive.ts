@@ -1,0 +1,75 @@
+// The target's half of one pass of a copy job.
+
+import type { Duplex } from "node:stream";
+import { finished } from "node:stream/promises";
+import { syncFileSystem } from "../../../native/index.ts";
+import { assert } from "../../../proto/base/assert.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
+import type { VolumeCopies, VolumeStaging } from "../types.ts";
+import { type CopyTarget, checkExit, ranOutOfSpace, startReceiver } from "./command.ts";
+import { readManifest, readOffer, readSize } from "./messages.ts";
+import { Mirror } from "./mirror.ts";
+import { checkPlain } from "./plain.ts";
+
+export interface Receiving {
+  readonly copies: Pick<VolumeCopies, "checkReplaceable">;
+  readonly staging: Pick<VolumeStaging, "checkSpace" | "complete" | "staged">;
+  readonly name: string;
+  readonly work: CopyWork;
+  readonly pipe: Duplex;
+  /** Counts only the files that this pass has to copy. */
+  readonly onProgress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
+}
+
+export async function receiveVolume(receiving: Receiving, signal: AbortSignal): Promise<void> {
+  const { copies, name, onProgress, pipe, staging, work } = receiving;
+  const { bootId, createdAtMs, labels, lineage } = await readOffer(pipe);
+  const template = { name, labels, createdAtMs, options: {} };
+  checkPlain(template);
+  await copies.checkReplaceable(name, { lineage, overwrite: false });
+  const mirror = new Mirror((await staging.staged(work.stagedId, template)).path);
+  try {
+    await mirror.open();
+    await mirror.receive(readManifest(pipe));
+    const wanted = await readSize(pipe);
+    const kept = await mirror.prune(`${bootId} ${createdAtMs}`, signal);
+    await mirror.checkRoom(staging, { kept, wanted, what: `volume ${name}` });
+    const totalBytes = Math.max(0, wanted.bytes - kept.bytes);
+    const report = (bytes: number): void => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes });
+    report(0);
+    await runRsync(receiving, { to: mirror.data, onProgress: report }, signal);
+    report(totalBytes);
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    await mirror.clear(signal);
+    throw new SwarmError(
+      "ResourceExhausted",
+      `the target node's disk filled up while it received volume ${name}; free some space there, or choose another node`,
+      { cause: error },
+    );
+  }
+  // Syncing after every pass leaves little for the final one.
+  await syncFileSystem(mirror.data, signal);
+  if (!work.final) return;
+  await mirror.close();
+  await staging.complete(work.stagedId);
+}
+
+async function runRsync({ pipe, work }: Receiving, target: CopyTarget, signal: AbortSignal): Promise<void> {
+  const { channel, exited } = startReceiver(target, signal);
+  assert(channel !== undefined, "the receiver has a channel");
+  let failure: Error | undefined;
+  const ended = finished(pipe, { writable: false }).catch((error: unknown) => {
+    failure = error as Error;
+    channel.destroy();
+  });
+  pipe.pipe(channel).pipe(pipe, { end: false });
+  const exit = await exited;
+  // A full disk here also makes the source fail.
+  if (failure === undefined || ranOutOfSpace(exit)) checkExit(exit, work);
+  pipe.unpipe(channel).resume();
+  await ended;
+  if (failure !== undefined) throw failure;
+}
