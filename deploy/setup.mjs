@@ -49,7 +49,7 @@ const PACKAGES = {
   images: RUN,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk"],
-  stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
+  stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
   volumes: [...TEST, "fuse3", "attr", "acl", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,

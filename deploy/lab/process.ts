@@ -118,7 +118,7 @@ async function unpinNamespaces(dir: string): Promise<void> {
  * Unmounts everything under a directory, as a power failure would. This also keeps `lab down` from deleting the data
  * behind mounted volumes.
  */
-async function unmountAll(dir: string): Promise<void> {
+export async function unmountAll(dir: string): Promise<void> {
   const tool = new VolumeTool({ clock: systemClock });
   for (const path of mountPoints(dir, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
 }

@@ -9,7 +9,7 @@ import { demoImage } from "../packaging/demo-image/path.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
 import { createSwitch, connectNode, removeNamespaces } from "./network.ts";
-import { powerOff, removeCgroups, startDaemon } from "./process.ts";
+import { powerOff, removeCgroups, startDaemon, unmountAll } from "./process.ts";
 
 export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   if (existsSync(labDir(lab.name)))
@@ -51,6 +51,7 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
     }
   };
   for (const node of lab.nodes) await attempt(() => powerOff(lab, node.name));
+  await attempt(() => unmountAll(labDir(lab.name)));
   await attempt(() => removeNamespaces(lab, signal));
   await attempt(() => removeCgroups(cgroupRoot(lab.name), signal));
   await attempt(() => rm(runDir(lab.name), { recursive: true, force: true }));

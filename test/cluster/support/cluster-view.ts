@@ -1,6 +1,7 @@
 // Tables built from a manager's watch stream, so that tests can wait for a state without polling.
 
 import { StoreChange_Action, type ControlService, type StoreChange } from "../../../proto/gen/control.ts";
+import type { VolumeMove } from "../../../proto/gen/volume-moves.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import {
@@ -21,6 +22,7 @@ export class ClusterView {
   readonly #nodes = new Map<string, NormalizedNode>();
   readonly #services = new Map<string, NormalizedService>();
   readonly #tasks = new Map<string, NormalizedTask>();
+  readonly #moves = new Map<string, VolumeMove>();
 
   /** A service's tasks in creation order. */
   tasks(service: string): readonly NormalizedTask[] {
@@ -59,6 +61,10 @@ export class ClusterView {
     return [...this.#nodes.values()];
   }
 
+  moves(): readonly VolumeMove[] {
+    return [...this.#moves.values()];
+  }
+
   apply({ action, object }: StoreChange): void {
     const gone = action === StoreChange_Action.REMOVE;
     const put = <T extends { readonly id: string }>(table: Map<string, T>, value: T): void => {
@@ -68,6 +74,7 @@ export class ClusterView {
     if (object?.$case === "node") put(this.#nodes, normalizeNode(object.value));
     else if (object?.$case === "service") put(this.#services, normalizeService(object.value));
     else if (object?.$case === "task") put(this.#tasks, normalizeTask(object.value));
+    else if (object?.$case === "volumeMove") put(this.#moves, object.value);
   }
 
   /** One line per object, for failure messages. */

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { isAlive } from "../../cluster/support/processes.ts";
-import { type DatabaseLab, SERVICE, STACK } from "./database-lab.ts";
+import { type DatabaseLab, SERVICE, STACK, VOLUME } from "./database-lab.ts";
 import { type Situation, assertUndisturbed, pick } from "./operation.ts";
 
 const REMOVALS = [
@@ -53,6 +53,19 @@ export async function drain(situation: Situation): Promise<void> {
   }
   await database.machines.run(["node", "update", "--availability", "active", task.node]);
   if (database.kind === "local") await assertUndisturbed(situation);
+}
+
+/** A shared volume has nothing to move. */
+export async function move(situation: Situation): Promise<void> {
+  const { database, task, random } = situation;
+  const target = pick(
+    random,
+    database.machines.names.filter((node) => node !== task.node),
+  );
+  const { code, stdout, stderr } = await database.machines.attempt(["volume", "move", VOLUME, target]);
+  assert.equal(code, database.kind === "shared" ? 1 : 0, stdout + stderr);
+  if (database.kind === "shared") await assertUndisturbed(situation);
+  else assert.equal((await database.task()).node, target);
 }
 
 /** Another service fills the database's node first, so that moving the database would improve the balance. */

@@ -12,7 +12,10 @@ import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "./postgres-image.ts";
 export const STACK = "pg";
 export const SERVICE = "pg_db";
 
-export type VolumeKind = "local" | "shared";
+export const VOLUME = "pg_data";
+
+/** A sized volume is on btrfs, and so is one with a copy on a second node. */
+export type VolumeKind = "local" | "shared" | "sized" | "copied";
 
 export interface DatabaseTask {
   readonly id: string;
@@ -34,9 +37,9 @@ export class DatabaseLab {
   }
 
   /** Starts the lab. The stack is not deployed yet. */
-  static async open(kind: VolumeKind): Promise<DatabaseLab> {
+  static async open(kind: VolumeKind, { workers = 1 }: { readonly workers?: number } = {}): Promise<DatabaseLab> {
     const archive = postgresArchive();
-    const machines = await Machines.open({ name: kind, release: process.env["TSSWARM_TEST_RELEASE"] });
+    const machines = await Machines.open({ name: kind, workers, release: process.env["TSSWARM_TEST_RELEASE"] });
     const database = new DatabaseLab(kind, machines);
     await writeFile(database.path("postgres.tar"), archive);
     await mkdir(database.path("export"));
@@ -77,7 +80,12 @@ export class DatabaseLab {
         start_interval: "500ms",
       },
     };
-    const data = this.kind === "local" ? {} : { driver_opts: { type: "none", o: "bind", device: this.path("export") } };
+    const data = {
+      local: {},
+      shared: { driver_opts: { type: "none", o: "bind", device: this.path("export") } },
+      sized: { driver_opts: { size: "1G" } },
+      copied: { driver_opts: { size: "2G", replicas: 2, "replica-interval": "10s" } },
+    }[this.kind];
     await writeFile(this.path("stack.yml"), stringify({ services: { db }, volumes: { data } }));
     return ["stack", "deploy", "--compose-file", this.path("stack.yml"), STACK];
   }

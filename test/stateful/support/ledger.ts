@@ -7,10 +7,10 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Lab, switchNamespace } from "../../../deploy/lab/lab.ts";
+import type { Lab } from "../../../deploy/lab/lab.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { type Ran, runProgram } from "../../cluster/support/program.ts";
-import { clientProgram } from "./postgres-image.ts";
+import { runProgram } from "../../cluster/support/program.ts";
+import { amcheck, clientCommand } from "./pgbench.ts";
 
 /** Inserts per connection, for each writer. One stays with a server as long as it answers; the other finds a new server early. */
 const INSERTS_PER_CONNECTION = [Infinity, 25];
@@ -30,6 +30,8 @@ export class Ledger {
   #lastId = 0;
   #connections = 0;
   #lastError = "";
+  #acknowledgedAtMs: number | undefined;
+  #longestPauseMs = 0;
 
   constructor(lab: Lab) {
     this.#lab = lab;
@@ -66,13 +68,7 @@ export class Ledger {
     const { stdout } = await eventually(
       async () => {
         const query = ["--command", "SELECT id, payload FROM ledger"];
-        const ran = await runProgram([
-          "timeout",
-          `${READ_MS_MAX / 1000}`,
-          ...this.#client("psql"),
-          ...PSQL_FLAGS,
-          ...query,
-        ]);
+        const ran = await runProgram(["timeout", `${READ_MS_MAX / 1000}`, ...this.#psql(), ...PSQL_FLAGS, ...query]);
         if (ran.code === 0) return ran;
         this.#lastError = ran.stderr;
         return undefined;
@@ -88,22 +84,20 @@ export class Ledger {
     );
   }
 
-  /** Checks every table and index, and that each row is in its indexes. */
-  async amcheck(): Promise<Ran> {
-    const checksums = await runProgram([...this.#client("psql"), ...PSQL_FLAGS, "--command", "SHOW data_checksums"]);
-    assert.equal(checksums.stdout, "on\n", checksums.stderr);
-    return runProgram([
-      ...this.#client("pg_amcheck"),
-      "--install-missing",
-      "--heapallindexed",
-      "--parent-check",
-      "postgres",
-    ]);
+  amcheck(): Promise<void> {
+    return amcheck(this.#lab, this.#nextAddress());
+  }
+
+  /** The longest time without an acknowledgement since the previous call. */
+  takeLongestPauseMs(): number {
+    const longest = this.#longestPauseMs;
+    this.#longestPauseMs = 0;
+    return longest;
   }
 
   /** Inserts over one connection, one transaction per row. Returns false if the connection failed. */
   async #insert(count: number): Promise<boolean> {
-    const [program = "", ...words] = this.#client("psql");
+    const [program = "", ...words] = this.#psql();
     const psql = spawn(program, [...words, ...PSQL_FLAGS]);
     const closed = once(psql, "close");
     psql.stderr.setEncoding("utf8").on("data", (text: string) => (this.#lastError = text));
@@ -119,6 +113,9 @@ export class Ledger {
         clearTimeout(timer);
         if (answer.value !== `${id}`) return false;
         this.#acknowledged.push(id);
+        const nowMs = performance.now();
+        this.#longestPauseMs = Math.max(this.#longestPauseMs, nowMs - (this.#acknowledgedAtMs ?? nowMs));
+        this.#acknowledgedAtMs = nowMs;
         await sleep(INSERT_PAUSE_MS);
       }
       return true;
@@ -129,19 +126,13 @@ export class Ledger {
   }
 
   /** The command line of a client that connects through the next node. */
-  #client(program: "psql" | "pg_amcheck"): readonly string[] {
-    const { name, nodes } = this.#lab;
-    const address = nodes[(this.#connections += 1) % nodes.length]?.address ?? "";
-    const settings = ["PGCONNECT_TIMEOUT=5", "PGSSLMODE=disable", "PGUSER=postgres", `PGHOST=${address}`];
-    return [
-      "nsenter",
-      `--net=/run/netns/${switchNamespace(name)}`,
-      "--",
-      "env",
-      "-i",
-      ...settings,
-      clientProgram(program),
-    ];
+  #psql(): readonly string[] {
+    return clientCommand(this.#lab, this.#nextAddress(), "psql");
+  }
+
+  #nextAddress(): string {
+    const { nodes } = this.#lab;
+    return nodes[(this.#connections += 1) % nodes.length]?.address ?? "";
   }
 }
 

@@ -15,7 +15,6 @@ import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 import { buildRelease } from "../../releases/build.ts";
 
 const MANAGERS = 3;
-const WORKERS = 1;
 /** A node is marked down after three missed heartbeats. */
 const HEARTBEAT = "2s";
 const POLL_MS = 200;
@@ -39,17 +38,19 @@ export class Machines {
   static async open({
     name,
     release,
+    workers = 1,
   }: {
+    readonly workers?: number;
     readonly name: string;
     readonly release: string | undefined;
   }): Promise<Machines> {
     const tsswarm = `${release === undefined ? BIN_DIR : (await buildRelease(release)).binDir}/tsswarm`;
     const up = async (lab: { readonly name: string }): Promise<void> => {
-      const size = ["--managers", `${MANAGERS}`, "--workers", `${WORKERS}`, "--dispatcher-heartbeat", HEARTBEAT];
+      const size = ["--managers", `${MANAGERS}`, "--workers", `${workers}`, "--dispatcher-heartbeat", HEARTBEAT];
       const words = [tsswarm, "lab", "up", "--name", lab.name, ...size];
       succeeded(words, await runProgram(words, { timeoutMs: COMMAND_MS_MAX }));
     };
-    return new Machines(await openTestLab({ name, managers: MANAGERS, workers: WORKERS, up }), tsswarm);
+    return new Machines(await openTestLab({ name, managers: MANAGERS, workers, up }), tsswarm);
   }
 
   get managers(): readonly string[] {

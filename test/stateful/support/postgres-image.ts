@@ -39,8 +39,10 @@ export const IMAGE_CHANGES: readonly string[] = [
   "STOPSIGNAL SIGINT",
 ];
 
+export type ClientProgram = "psql" | "pg_amcheck" | "pgbench";
+
 /** The path of a client program on this machine. */
-export function clientProgram(name: "psql" | "pg_amcheck"): string {
+export function clientProgram(name: ClientProgram): string {
   return join(unpackedDir("postgresql"), HOME, "bin", name);
 }
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { errorText } from "../../../proto/base/errors.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { numberInEnv } from "../../support/whole-number.ts";
-import { drain, failedUpdate, prune, rebalance, redeploy, rollback, scaleToZero, update } from "./changes.ts";
+import { drain, failedUpdate, move, prune, rebalance, redeploy, rollback, scaleToZero, update } from "./changes.ts";
 import { type DatabaseLab, SERVICE } from "./database-lab.ts";
 import { clusterPowerCut, crash, daemonKill, leaderLoss, longDaemonKill, nodePowerCut } from "./failures.ts";
 import { type Operation, pick } from "./operation.ts";
@@ -17,6 +17,7 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
   rollback,
   crash,
   drain,
+  move,
   rebalance,
   prune,
   "scale-to-zero": scaleToZero,
@@ -55,17 +56,14 @@ export async function runScenario(database: DatabaseLab): Promise<void> {
         OPERATIONS[kind]?.({ database, task: await database.task(), random: choices }),
       );
     }
-    await step(database, "pg_amcheck", async () => {
-      const { code, stdout, stderr } = await ledger.amcheck();
-      assert.ok(code === 0, `pg_amcheck exited with ${code}:\n${stdout}${stderr}`);
-    });
+    await step(database, "pg_amcheck", () => ledger.amcheck());
   } finally {
     await ledger.stop();
   }
 }
 
 /** Runs the action, and then checks the cluster and the rows. */
-async function step(database: DatabaseLab, title: string, action: () => Promise<void>): Promise<void> {
+export async function step(database: DatabaseLab, title: string, action: () => Promise<void>): Promise<void> {
   const { ledger, machines } = database;
   const startMs = performance.now();
   const failures: string[] = [];
