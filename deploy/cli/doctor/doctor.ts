@@ -13,6 +13,7 @@ import { type Context, print } from "../context.ts";
 import { checkIsolation } from "./isolation.ts";
 import { portHolders } from "./port-holders.ts";
 import { checkPorts, storedClusterPort } from "./ports.ts";
+import { checkVolumeEngines } from "./volumes.ts";
 
 const FREE_BYTES_MIN = 1_073_741_824;
 /** The same threshold as the warning in `tsswarm node ls`. */
@@ -34,6 +35,7 @@ export function addDoctor(command: Command, context: Context): void {
           clusterPort: storedClusterPort(stateDir),
         }),
         await checkHaproxy(context),
+        ...checkVolumeEngines(context.env),
         checkStateDir(stateDir),
         ...configured.failures,
       ];

@@ -12,6 +12,8 @@ export interface Recipe {
   readonly masked?: readonly string[];
 }
 
+const VOLUME_ENGINES = ["rsync", "restic", "btrfs-progs"];
+
 export const RECIPES = {
   "debian-12": { suite: "bookworm", architecture: "amd64", packages: ["linux-image-cloud-amd64"] },
   "debian-12-sshd": {
@@ -22,14 +24,14 @@ export const RECIPES = {
   "debian-13": {
     suite: "trixie",
     architecture: "amd64",
-    packages: ["linux-image-cloud-amd64", "xfsprogs", "btrfs-progs", "nfs-kernel-server", "samba"],
+    packages: ["linux-image-cloud-amd64", "xfsprogs", "nfs-kernel-server", "samba", ...VOLUME_ENGINES],
     // Tests start the file servers that they need.
     masked: ["nmbd.service", "samba-ad-dc.service", "nfs-blkmap.service", "xfs_scrub_all.timer"],
   },
   "debian-12-arm64": {
     suite: "bookworm",
     architecture: "arm64",
-    packages: ["linux-image-cloud-arm64", "busybox-static", "libstdc++6", "init-system-helpers"],
+    packages: ["linux-image-cloud-arm64", "busybox-static", "libstdc++6", "init-system-helpers", ...VOLUME_ENGINES],
   },
 } as const satisfies Readonly<Record<string, Recipe>>;
 
