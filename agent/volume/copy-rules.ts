@@ -35,9 +35,10 @@ export function isSpare(record: VolumeRecord): boolean {
   return state === "retired" || state === "replica";
 }
 
+/** The leader decides whether a replica is still needed. */
 export function isPrunable(record: VolumeRecord): boolean {
   const { diverged = false, state } = copyOf(record);
-  return state === "active" || (state === "retired" && !diverged);
+  return state === "active" || (isSpare(record) && !diverged);
 }
 
 /** Whether a newer copy of that lineage has everything that this one has. */

@@ -18,6 +18,7 @@ import type { BootstrapResult } from "../membership/bootstrap.ts";
 import { Authority } from "../ca/authority.ts";
 import { draftStore } from "../membership/initial-state.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
+import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../store/store.ts";
 import { suspendRestoredUsers } from "../users/recovery.ts";
 
@@ -75,6 +76,7 @@ export async function restoreGroup(
   await suspendRestoredUsers(draft);
   await beginNewSeries(draft, random);
   await dropEarlierHold(draft);
+  await dropVolumeWork(draft);
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {

@@ -39,6 +39,8 @@ import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./services/update-service.ts";
 import { type CredentialDeps, createUser, rotateUser } from "./users/credentials.ts";
 import { currentUser, listUsers, removeUser, resolveUser, updateUser } from "./users/users.ts";
+import { failoverVolume } from "./volumes/failover/failover.ts";
+import { failoverProgress } from "./volumes/failover/progress.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { useVolume } from "./volumes/use.ts";
@@ -110,6 +112,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     listClusterVolumes: (request, { signal }) => listClusterVolumes(deps, request, signal),
     useVolume: (request) => store.update((tx) => useVolume(tx, request)),
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
+    failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
+    getFailover: asHandler((request) => failoverProgress(store.view(), request)),
 
     createNetwork: (request) => createNetwork(deps, request),
     listNetworks: paged((request) => listNetworks(store.view(), request)),

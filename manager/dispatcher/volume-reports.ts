@@ -9,11 +9,13 @@ import {
   type VolumeReport,
 } from "../../proto/gen/volumes.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
+import { isReplica } from "../../proto/model/volume/replica-health.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isHome } from "../volumes/copies.ts";
+import { copyOn, isHome } from "../volumes/copies.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
+import { isSurplus } from "../volumes/replicas/surplus.ts";
 import { storeReports, withAbsent } from "../volumes/reports.ts";
 
 const NAME_LENGTH_MAX = 255;
@@ -43,7 +45,14 @@ export function neededVolumes(
 ): { readonly names: readonly string[] } {
   checkNames(names);
   const servicesOf = new VolumeNames(view, currentAndPreviousMounts, plannedServices(view)).on(node);
-  return { names: names.filter((name) => servicesOf(name).length > 0 && !wasMovedAway(view, node, name)) };
+  const isNeeded = (name: string): boolean => {
+    const copy = copyOn(view, node, name);
+    const jobs = view.volumeJobs.byVolume(name);
+    if (jobs.some(({ nodeId, work }) => nodeId === node.id && work?.$case === "replicate")) return true;
+    if (isReplica(copy)) return !isSurplus(view, copy);
+    return servicesOf(name).length > 0 && !wasMovedAway(view, node, name);
+  };
+  return { names: names.filter(isNeeded) };
 }
 
 /** Whether the node's copy is retired, and the copy that replaced it is known to exist. */

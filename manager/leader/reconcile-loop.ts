@@ -44,6 +44,7 @@ import { CredentialsPass } from "../stacks/credentials-pass.ts";
 import type { Store } from "../store/store.ts";
 import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
+import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -69,6 +70,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new ReplicatedPass(newTaskId),
     new EpochPass(newTaskId),
     new HomePass(),
+    new ReplicaPass(newTaskId),
     new UpdatePass(
       newTaskId,
       (tx, rollback) => whyNoRollback(deps, tx, rollback),

@@ -30,6 +30,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listClusterVolumes: "view",
   useVolume: "admin",
   forgetVolume: "admin",
+  failoverVolume: "admin",
+  getFailover: "admin",
   createNetwork: "deploy",
   listNetworks: "view",
   getNetwork: "view",

@@ -16,6 +16,7 @@ import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
+import { isOutdated } from "./epochs/blocked.ts";
 import { storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
@@ -107,7 +108,8 @@ function changesOf(
     task.volumes?.movesHome === true
       ? hasTakenOver(tx, task)
       : home === undefined && !copy.stale && isWanted && hasTakenOver(tx, task);
-  return becomesHome ? withHome(tx, { ...copy, hasData: true }, [service.spec.name]) : [];
+  if (!becomesHome || isOutdated(tx, copy)) return [];
+  return withHome(tx, { ...copy, hasData: true }, [service.spec.name]);
 }
 
 /** Whether the task has started and the task that it replaces will not continue instead. */

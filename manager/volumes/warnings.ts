@@ -18,6 +18,7 @@ import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { hostOf, isHome } from "./copies.ts";
 import { nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { sizedWarnings } from "./replicas/warnings.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
 import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
 
@@ -31,7 +32,8 @@ export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonl
   const service = { ...(stored ?? normalizeService(Service.create())), spec };
   const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
   const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
-  return [...new Set(tasks.flatMap((task) => [...unavailable(view, service, task), ...apart(view, service, task)]))];
+  const checks = [unavailable, apart, sizedWarnings];
+  return [...new Set(tasks.flatMap((task) => checks.flatMap((check) => check(view, service, task))))];
 }
 
 function unavailable(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {

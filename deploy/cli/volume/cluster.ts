@@ -1,7 +1,7 @@
 // The cluster-wide volume commands: `volume ls --cluster`, `volume use` and `volume forget`.
 
 import type { Command } from "commander";
-import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { printDecimalBytes, printDuration } from "../../../proto/base/units.ts";
 import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -30,7 +30,11 @@ export async function listClusterVolumes(
   const request = { filters: filtersOf(options.filter), sizes };
   const { volumes, warnings } = await collectPages(control.listClusterVolumes(request, { signal: context.signal }));
   const shown = quiet ? [...new Map(volumes.map((volume) => [volume.name, volume])).values()] : volumes;
-  context.stdout.write(formatList({ rows: shown.map(rowOf), columns: COLUMNS, id: "Name" }, options));
+  const hasReplicas = volumes.some(({ replicaAgeMs }) => replicaAgeMs !== undefined);
+  const columns: Columns = hasReplicas ? [...COLUMNS, ["REPLICA AGE", "ReplicaAge"]] : COLUMNS;
+  const showsAge = hasReplicas || format.includes("ReplicaAge");
+  const rows = shown.map((volume) => ({ ...rowOf(volume), ...(showsAge ? { ReplicaAge: ageOf(volume) } : {}) }));
+  context.stdout.write(formatList({ rows, columns, id: "Name" }, options));
   warnAll(context, warnings);
 }
 
@@ -76,6 +80,10 @@ export function addHomeCommands(command: Command, context: Context): void {
 
 function warnAll(context: Context, warnings: readonly string[]): void {
   for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+}
+
+function ageOf({ replicaAgeMs }: ClusterVolume): string {
+  return replicaAgeMs === undefined ? "" : printDuration(Math.ceil(replicaAgeMs / 1_000) * 1_000);
 }
 
 function rowOf({ homeOf, hostname, name, nodeId, sizeBytes, status, users }: ClusterVolume): Row {

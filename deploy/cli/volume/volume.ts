@@ -14,6 +14,7 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
+import { addFailover } from "./failover.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 
 const COLUMNS: Columns = [
@@ -40,7 +41,11 @@ export function addVolume(command: Command, context: Context): void {
     .option("--name <string>", "Specify volume name")
     .option("-d, --driver <string>", "Specify volume driver name", "local")
     .option("--label <list>", "Set metadata for a volume", collect)
-    .option("-o, --opt <map>", "Set driver specific options (type, device, o)", collect)
+    .option(
+      "-o, --opt <map>",
+      "Set driver specific options (size, replicas, replica-interval, or type, device, o)",
+      collect,
+    )
     .action((name: string | undefined, options: CreateOptions) => createVolume(context, name, options));
 
   command
@@ -109,6 +114,7 @@ export function addVolume(command: Command, context: Context): void {
     .action((options: PruneOptions) => pruneVolumes(context, options));
 
   addHomeCommands(command, context);
+  addFailover(command, context);
 }
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {

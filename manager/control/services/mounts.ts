@@ -8,6 +8,7 @@ import { earlierImageMount, withMounts } from "../../../proto/model/image/mounte
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
 import { isShareable } from "../../../proto/model/volume/sharing.ts";
+import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import type { Store } from "../../store/store.ts";
 
 export function withEffectiveMounts(
@@ -42,8 +43,8 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
 /** An admin's deploy must not replace the tasks that a deployer started from the same file. */
 function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
   if (mount.type !== Mount_Type.VOLUME) return mount;
-  // Only an admin can set options, and a node would reject them for a volume that is bound to a stack.
-  const earlier = Object.keys(mount.volumeOptions).length > 0 ? [] : earlierVolumeMounts(mount, before);
+  // Only an admin can set other options, and a node would reject them for a volume that is bound to a stack.
+  const earlier = hasPlainStorage(mount) ? earlierVolumeMounts(mount, before) : [];
   const stack = mount.volumeStack ?? earlier[0]?.volumeStack;
   return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
 }

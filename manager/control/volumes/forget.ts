@@ -7,20 +7,27 @@ import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
+import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { matchRef } from "../../../proto/model/ref.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
+import { checkNoOperation } from "../../volumes/epochs/busy.ts";
+import { nodesOf } from "../../volumes/obstacle.ts";
 import { hasStarted, usesOf } from "../../volumes/uses.ts";
 import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
+import { promotable } from "./failover/source.ts";
 import { reportsVolumes } from "./use.ts";
 
 export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
   checkVolumeName(name);
   // The error names the manager to upgrade.
   if (!tx.allows(VOLUME_HOMES)) tx.require(VOLUME_HOMES);
-  const home = findHome(tx, name, nodeRef);
+  const found = findHome(tx, name, nodeRef);
+  checkNoOperation(tx, name, ["activation"]);
+  const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;
+  const replicas = promotable(tx, found);
   const { homeOf: services, hostname, nodeId } = home;
   const node = tx.nodes.get(nodeId);
   const tasks = node === undefined ? [] : tasksOn(tx, home);
@@ -36,7 +43,8 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
     else if (isGone) tx.volumes.remove(home.id);
   }
   const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm ${name}" on that node`;
-  return { nodeId, hostname, services, warnings: isGone ? [] : [kept] };
+  const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}: promote it with "tsswarm volume failover ${name}", or remove it there, because no task that needs the volume starts beside it`;
+  return { nodeId, hostname, services, warnings: [...(isGone ? [] : [kept]), ...(replicas.length > 0 ? [spare] : [])] };
 }
 
 /** A removed node is matched by the ID and hostname in the record. */

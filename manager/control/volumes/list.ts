@@ -11,7 +11,8 @@ import {
 } from "../../../proto/gen/volumes.ts";
 import { byBoolean, byPattern, compileFilters, oneOf, filterValues } from "../../../proto/model/filters.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
@@ -20,11 +21,11 @@ import { copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 import { compareText } from "../text.ts";
+import { STATUSES, statusOf } from "./status.ts";
 import { reportsVolumes } from "./use.ts";
 
 /** Timeout for a node to list and measure its volumes. */
 const RESPONSE_TIMEOUT_MS = 10_000;
-const STATUSES = ["home", "stale", "missing", "node down", "node removed", "shared", "local"] as const;
 
 interface NodeVolumeListing {
   readonly nodeId: string;
@@ -43,7 +44,7 @@ export async function* listClusterVolumes(
   const open = { sizes, labels: filterValues(filters, "label") };
   const view = deps.store.view();
   const answers = await Array.fromAsync(queryEach(view.nodes.all(), (node) => query(deps, { node, open }, signal)));
-  const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0 }), filters);
+  const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0, now: deps.clock.now() }), filters);
   rows.sort((a, b) => compareText(a.name, b.name) || compareText(a.hostname, b.hostname));
   const warnings = answers.flatMap(({ warning }) => warning ?? []).sort();
   const pages = paginate(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
@@ -95,7 +96,7 @@ async function query(
 function rowsOf(
   view: ReadTx,
   answers: readonly NodeVolumeListing[],
-  { onlyAnswered }: { readonly onlyAnswered: boolean },
+  { now, onlyAnswered }: { readonly onlyAnswered: boolean; readonly now: number },
 ): ClusterVolume[] {
   const live = new Map(answers.map(({ nodeId, volumes }) => [nodeId, volumes]));
   // Skip the placeholders left by `volume forget`.
@@ -120,21 +121,8 @@ function rowsOf(
       sizeBytes: live.get(nodeId)?.get(copy.name)?.sizeBytes,
       users: usersOf(copy.name),
       homeOf: copy.homeOf,
-      status: statusOf(copy, node, homed),
+      status: statusOf(view, copy, homed),
+      replicaAgeMs: replicaAgeMs(copy, now),
     }));
   });
-}
-
-/** `homed` holds the names of the volumes that have a home on some node. */
-function statusOf(
-  copy: NormalizedVolumeCopy,
-  node: NormalizedNode | undefined,
-  homed: ReadonlySet<string>,
-): (typeof STATUSES)[number] {
-  if (node === undefined) return "node removed";
-  if (copy.missing) return "missing";
-  if (node.status.state === NodeStatus_State.DOWN) return "node down";
-  if (copy.shared) return "shared";
-  if (isHome(copy)) return "home";
-  return copy.stale || (copy.hasData && homed.has(copy.name)) ? "stale" : "local";
 }

@@ -7,10 +7,16 @@ import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
+import { activateCopy } from "../../volumes/epochs/activate.ts";
+import { relativesOf, whyBlocked } from "../../volumes/epochs/blocked.ts";
+import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { VolumeNames } from "../../volumes/names.ts";
+import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { homedMounts } from "../../volumes/uses.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { findService } from "../services/services.ts";
@@ -26,13 +32,35 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
   const hostname = nodeName(node);
   const copy = usableCopy(tx, node, { name, force });
   const services = chosenServices(tx, node, { name, serviceRef });
+  checkNoOperation(tx, name, ["activation"]);
+  const isOutdated = !awaitsActivation(copy) && whyBlocked(tx, copy) !== undefined;
+  const replaced = replacedHomes(tx, copy, services);
+  if (isOutdated || (reportsVolumes(node) && replaced.some(({ activation, disk }) => (activation ?? disk)?.lineage)))
+    activateCopy(tx, copy, { services, now: tx.atMs, ...(awaitsActivation(copy) ? copy.activation : {}) });
   // A home without data would be released as unused.
-  putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
+  else putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
   const warnings = [
+    ...(isOutdated ? [`volume ${name} on node ${hostname} lacks any changes that were made on another node`] : []),
     ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
     ...(node.status.state === NodeStatus_State.DOWN ? [`node ${hostname} is down`] : []),
   ];
   return { nodeId: node.id, hostname, services, warnings };
+}
+
+/** Throws if a service would stay behind on a copy that this one retires. */
+function replacedHomes(
+  tx: ReadTx,
+  copy: NormalizedVolumeCopy,
+  services: readonly string[],
+): readonly NormalizedVolumeCopy[] {
+  const others = tx.volumes.byName(copy.name).filter(({ id }) => id !== copy.id);
+  const replaced = others.filter(({ homeOf }) => homeOf.some((name) => services.includes(name)));
+  const retired = [...replaced.filter((home) => lineageOf(home) !== ""), ...relativesOf(tx, copy)];
+  const left = retired.flatMap((home) => servicesOn(tx, home)).find(({ spec }) => !services.includes(spec.name));
+  if (left === undefined) return replaced;
+  throw preconditionError(
+    `service ${left.spec.name} also uses volume ${copy.name}, which has only one current copy since it was moved, replicated or restored: leave out --service`,
+  );
 }
 
 function usableCopy(
@@ -44,7 +72,11 @@ function usableCopy(
   const where = `node ${nodeName(node)}`;
   if (copy.shared)
     throw preconditionError(`volume ${name} on ${where} has a device option: shared storage has no home`);
-  if (copy.missing)
+  if (isReplica(copy))
+    throw preconditionError(
+      `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeName(node)}"`,
+    );
+  if (copy.missing || (copy.retirement !== undefined && !copy.reported && reportsVolumes(node)))
     throw preconditionError(`volume ${name} is missing from ${where}: restore its directory, or choose another copy`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
   if (reportsVolumes(node))

@@ -7,6 +7,7 @@ import { type Mount, Mount_Type, type MountedImage } from "../../../proto/gen/sp
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import { readsLabels, withServiceName } from "./names.ts";
 import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
@@ -72,8 +73,9 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   const { source, volumeOptions, volumeStack } = mount;
   const grant = { kind: "volume", value: source } as const;
   const earlier = earlierVolumeMounts(mount, before);
-  // Options can mount any host path or device. A deployer can only keep those that an admin set.
-  if (Object.keys(volumeOptions).length > 0) {
+  // Options can mount any host path or device. A deployer can only keep those that an admin set, and size their own.
+  const isOwnName = source !== "" && stackOfVolume(review.user, mount, spec.name) !== undefined;
+  if (Object.keys(volumeOptions).length > 0 && !(isOwnName && hasPlainStorage(mount))) {
     const what = `the driver options of volume ${source || mount.target}`;
     const isKept = earlier.some((had) => equalValues(had.volumeOptions, volumeOptions));
     if (source === "" || !isKept || Object.values(volumeOptions).some(readsLabels)) review.adminOnly(`setting ${what}`);
@@ -84,8 +86,7 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   const name = withServiceName({ text: source, service: spec.name });
   const stack = volumeStack ?? stackOfVolume(review.user, mount, spec.name);
   // Without `volumeStack`, the node checks nothing, so an admin must have declared it as a plain volume of the stack.
-  const isDeclared = (had: Mount): boolean =>
-    had.volumeLabels[STACK_LABEL] === stack && Object.keys(had.volumeOptions).length === 0;
+  const isDeclared = (had: Mount): boolean => had.volumeLabels[STACK_LABEL] === stack && hasPlainStorage(had);
   const isKept =
     earlier.length > 0 &&
     earlier.every((had) => had.volumeStack === volumeStack && (volumeStack !== undefined || isDeclared(had)));

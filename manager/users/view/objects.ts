@@ -62,7 +62,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
       {},
     ),
     activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite"], {}),
-    retirement: maskOf<VolumeRetirement>()(["lineage", "epoch"], {}),
+    retirement: maskOf<VolumeRetirement>()(["lineage", "epoch", "diverged"], {}),
   },
 );
 

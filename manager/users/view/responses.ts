@@ -37,7 +37,10 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listClusterVolumes: () =>
     maskOf<ListClusterVolumesResponse>()([], {
       volumes: each(
-        maskOf<ClusterVolume>()(["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status"], {}),
+        maskOf<ClusterVolume>()(
+          ["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status", "replicaAgeMs"],
+          {},
+        ),
       ),
       warnings: each(withoutCause),
     }),

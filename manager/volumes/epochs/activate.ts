@@ -3,6 +3,7 @@
 // that a restored state does not know.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import type { VolumeActivation } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
@@ -69,7 +70,11 @@ function plan(
     homeOf: [],
     stale: true,
     activation: undefined,
-    retirement: { lineage: other.disk?.lineage || lineage, epoch },
+    retirement: {
+      lineage: other.disk?.lineage || lineage,
+      epoch,
+      diverged: stagedId === "" || !isMoved(tx, other, copy.nodeId),
+    },
   }));
   return { activation, copies: [...retired, ...home] };
 }
@@ -77,4 +82,14 @@ function plan(
 /** Copies of the lineage that are not current need no mark: their disks show that they are behind. */
 function isCurrent({ activation, homeOf }: NormalizedVolumeCopy): boolean {
   return homeOf.length > 0 || activation !== undefined;
+}
+
+/** Whether a move has copied everything that `source` has to that node. */
+function isMoved(tx: ReadTx, source: NormalizedVolumeCopy, nodeId: string): boolean {
+  const committing = [VolumeMove_Phase.FINISHING, VolumeMove_Phase.STARTING] as readonly number[];
+  return tx.volumeMoves
+    .bySource(source.nodeId)
+    .some(
+      (move) => move.targetNodeId === nodeId && move.volumes.includes(source.name) && committing.includes(move.phase),
+    );
 }

@@ -28,13 +28,16 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
     return operationOn(tx, name)?.kind === "move"
       ? `it is waiting for the move of volume ${name}`
       : `${where} was locked by a move that may have finished: bring back the node with the newer copy, or ${useIt}`;
-  const relatives = relativesOf(tx, copy);
-  const isBehind = relatives.some((other) => epochOf(other) > epochOf(copy));
-  if (state === VolumeDisk_State.RETIRED || copy.retirement !== undefined || isBehind)
+  if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy))
     return `${where} was replaced by a newer copy: bring back the node that has it, or ${useIt}`;
-  const twin = relatives.find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
+  const twin = relativesOf(tx, copy).find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
   if (twin === undefined) return undefined;
   return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}: choose the right copy with "tsswarm volume use ${name} NODE"`;
+}
+
+/** Whether a newer copy is known to have replaced this one. No task's history makes it a home again. */
+export function isOutdated(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  return copy.retirement !== undefined || relativesOf(tx, copy).some((other) => epochOf(other) > epochOf(copy));
 }
 
 /** The other copies of the same lineage. */
@@ -59,6 +62,6 @@ function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {
 }
 
 /** Why the latest attempt to activate the copy failed, or empty. */
-export function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
   return epochJobsOf(tx, copy).find(({ work }) => work?.$case === "activate")?.status.error ?? "";
 }

@@ -2,6 +2,7 @@
 // and a retire job for each copy that a newer one has replaced.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk_State, type VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -31,9 +32,11 @@ export class EpochPass implements Pass {
   readonly #newId: NewId;
   /** Volume names. */
   readonly #dirty = new Set<string>();
-  readonly #dirtyNodes = new Set<string>();
+  /** The names of which some copy has an epoch or a size. */
+  readonly #known = new Set<string>();
   /** When to retry a job, by volume name. */
   readonly #wakes = new Map<string, UnixMs>();
+  #hasLostNode = false;
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -41,21 +44,22 @@ export class EpochPass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "volume") {
-      if (hasEpochs(event.object) || (event.old !== undefined && hasEpochs(event.old)))
-        this.#dirty.add(event.object.name);
+      const { name } = event.object;
+      if (hasEpochs(event.object) || this.#known.has(name)) this.#dirty.add(name);
     } else if (event.kind === "volumeJob" && isEpochJob(event.object)) this.#dirty.add(event.object.volume);
-    else if (event.kind === "node" && event.action === "remove") this.#dirtyNodes.add(event.object.id);
+    else if (
+      event.kind === "node" &&
+      (event.action === "remove" || event.object.status.state === NodeStatus_State.DOWN)
+    )
+      this.#hasLostNode = true;
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
-      const jobs = tx.volumeJobs.byNode(id);
-      for (const { volume } of jobs) this.#dirty.add(volume);
-      return jobs.length;
-    });
+    for (const name of this.#hasLostNode ? this.#known : []) this.#dirty.add(name);
+    this.#hasLostNode = false;
     for (const [name, at] of this.#wakes) if (at <= now) this.#dirty.add(name);
     const seen = visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit }));
-    return nodesSeen && seen ? earlier([...this.#wakes.values()]) : now;
+    return seen ? earlier([...this.#wakes.values()]) : now;
   }
 
   #volume(tx: WriteTx, name: string, run: Run): StepResult {
@@ -69,6 +73,8 @@ export class EpochPass implements Pass {
       tx.volumeJobs.remove(job.id);
     }
     const copies = tx.volumes.byName(name);
+    if (copies.some(hasEpochs)) this.#known.add(name);
+    else this.#known.delete(name);
     return copies.every((copy) => this.#copy(tx, copy, run)) ? copies.length : "full";
   }
 
@@ -129,7 +135,7 @@ function retirementOf(tx: ReadTx, copy: NormalizedVolumeCopy): VolumeRetirement 
     (other) => !awaitsActivation(other) && diskStateOf(other) === VolumeDisk_State.ACTIVE,
   );
   const epoch = Math.max(0, ...active.map(epochOf));
-  return epoch > epochOf(copy) ? { lineage: lineageOf(copy), epoch } : undefined;
+  return epoch > epochOf(copy) ? { lineage: lineageOf(copy), epoch, diverged: true } : undefined;
 }
 
 function doesWork({ work }: VolumeJob, { $case, value }: Work): boolean {

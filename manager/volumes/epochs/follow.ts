@@ -1,6 +1,7 @@
 // Handles an active copy with an epoch that this state never assigned, as after a restore of the cluster's state: the
 // homes of older copies move to it.
 
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
@@ -12,15 +13,17 @@ import { isHome, withHome } from "../copies.ts";
 import { whyBlocked } from "./blocked.ts";
 import { operationOn } from "./busy.ts";
 
+const { DOWN } = NodeStatus_State;
+
 /** Returns the records to write, or none. */
 export function followHighestEpoch(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
   const copies = tx.volumes.byName(name);
-  const candidates = copies.filter((copy) => isUnexpected(copy) && tx.nodes.get(copy.nodeId) !== undefined);
+  const candidates = copies.filter((copy) => isActive(copy) && tx.nodes.get(copy.nodeId) !== undefined);
   for (const winner of candidates.toSorted((a, b) => epochOf(b) - epochOf(a))) {
     if (whyBlocked(tx, winner) !== undefined) continue;
     const losers = copies.filter((home) => isHome(home) && home.id !== winner.id && yieldsTo(tx, { home, winner }));
     // It stays unexpected while it is no home, because an older home may have yet to report its lineage.
-    if (losers.length === 0 && !isHome(winner)) continue;
+    if (losers.length === 0 && !(isHome(winner) && isUnexpected(winner))) continue;
     const activation = { lineage: lineageOf(winner), epoch: epochOf(winner), stagedId: "", overwrite: false };
     const services = losers.flatMap(({ homeOf }) => homeOf);
     return withHome(tx, { ...winner, activation, hasData: true }, services).map((copy) =>
@@ -30,9 +33,12 @@ export function followHighestEpoch(tx: ReadTx, name: string): readonly Normalize
   return [];
 }
 
-function isUnexpected(copy: NormalizedVolumeCopy): boolean {
-  const isAhead = (copy.disk?.epoch ?? 0) > (copy.activation?.epoch ?? 0);
-  return isAhead && !copy.missing && diskStateOf(copy) === VolumeDisk_State.ACTIVE;
+function isActive(copy: NormalizedVolumeCopy): boolean {
+  return epochOf(copy) > 0 && !copy.missing && diskStateOf(copy) === VolumeDisk_State.ACTIVE;
+}
+
+function isUnexpected({ activation, disk }: NormalizedVolumeCopy): boolean {
+  return (disk?.epoch ?? 0) > (activation?.epoch ?? 0);
 }
 
 /**
@@ -42,10 +48,12 @@ function isUnexpected(copy: NormalizedVolumeCopy): boolean {
 function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>): boolean {
   if (epochOf(home) >= epochOf(winner)) return false;
   if (lineageOf(home) === lineageOf(winner)) return true;
-  if (isHome(winner) && !winner.homeOf.some((name) => home.homeOf.includes(name))) return false;
+  if (isHome(winner) || !isUnexpected(winner)) return false;
   if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";
   const node = tx.nodes.get(winner.nodeId);
-  if (restoreHoldOf(tx) === undefined || node === undefined) return false;
+  const isLost = home.missing || (tx.nodes.get(home.nodeId)?.status.state ?? DOWN) === DOWN;
+  const isOutlived = isLost && home.meta.updatedAtMs < (epochOf(winner) + 1) * 1_000;
+  if (node === undefined || (restoreHoldOf(tx) === undefined && !isOutlived)) return false;
   return home.homeOf
     .flatMap((name) => liveServiceNamed(tx, name) ?? [])
     .every(({ spec }) => meetsPlacement(node, spec.task.placement));

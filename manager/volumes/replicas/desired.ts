@@ -1,10 +1,11 @@
 // Looks up the size and the number of replicas that a volume should have.
 
+import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { desiredOptions } from "../../../proto/model/volume/replica-health.ts";
 import { type SizedOptions, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
-import { isPerSlot, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { dataMountsOf, isPerSlot, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { homedMounts, nextTaskOf } from "../uses.ts";
@@ -32,4 +33,10 @@ export function hasReplicas(tx: ReadTx, service: NormalizedService): boolean {
     const names = Array.from({ length }, (_, index) => mountSourceForSlot(mount, nextTaskOf(service, index + 1)));
     return names.some((name) => tx.volumes.byName(name).some(isReplicated));
   });
+}
+
+/** The writable mounts for which each node has its own copy. */
+export function mountsWithoutHome(service: NormalizedService): readonly Mount[] {
+  const homed = homedMounts(service);
+  return isJob(service.spec) ? [] : dataMountsOf(service.spec.task.container.mounts).filter((m) => !homed.includes(m));
 }

@@ -59,6 +59,11 @@ export function hasOnlySizedOptions(options: Options): boolean {
   return Object.keys(options).every((key) => SIZED_OPTIONS.includes(key));
 }
 
+/** Whether the mount has no options, or only those of a volume with a size. */
+export function hasPlainStorage(mount: Mount): boolean {
+  return Object.keys(mount.volumeOptions).length === 0 || sizedOptionsOf(mount) !== undefined;
+}
+
 function parseCapacity(text: string): number {
   const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
   if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;

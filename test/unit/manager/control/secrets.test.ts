@@ -93,6 +93,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   dialNode: (async function* () {})(),
   listClusterVolumes: { filters: [], sizes: false },
   useVolume: { name: "data", nodeRef: "node", serviceRef: "", force: false },
+  failoverVolume: { name: "data", nodeRef: "", force: false, dryRun: false },
+  getFailover: { nodeId: "", names: ["data"] },
   forgetVolume: { name: "data", nodeRef: "", dryRun: false },
   createNetwork: { spec: NetworkSpec.create({ name: "app" }) },
   listNetworks: { filters: [] },

@@ -1,0 +1,117 @@
+// `volume failover`: promotes replicas in place of their homes. Only records change, and the passes then replace the
+// tasks.
+
+import type { FailoverVolumeRequest, FailoverVolumeResponse } from "../../../../proto/gen/volumes.ts";
+import { nodeName } from "../../../../proto/model/node-name.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { isReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
+import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
+import { isAvailable } from "../../../placement/filters.ts";
+import { rejectedByState } from "../../../placement/rejections.ts";
+import type { ReadTx, WriteTx } from "../../../store/tx.ts";
+import { hostOf, isHome } from "../../../volumes/copies.ts";
+import { activateCopy } from "../../../volumes/epochs/activate.ts";
+import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
+import { VolumeNames } from "../../../volumes/names.ts";
+import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
+import { couldRunOn } from "../../../volumes/replicas/placement.ts";
+import { homedMounts } from "../../../volumes/uses.ts";
+import { findNode } from "../../nodes/nodes.ts";
+import { failed, findSource, promotable, unconfirmedExit, withCompanions } from "./source.ts";
+
+interface Promotion {
+  readonly source: NormalizedVolumeCopy;
+  readonly replica: NormalizedVolumeCopy;
+}
+
+export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): FailoverVolumeResponse {
+  const { dryRun, force, name, nodeRef } = request;
+  checkVolumeName(name);
+  const requested = nodeRef === "" ? undefined : findNode(tx, nodeRef);
+  const first = findSource(tx, name, requested?.id);
+  const sources = withCompanions(tx, first);
+  // The target of an earlier failover may have failed too.
+  for (const source of sources) checkNoOperation(tx, source.name, ["activation"]);
+  const unconfirmed = unconfirmedExit(tx, sources);
+  const node = requested ?? freshestNode(tx, first, sources);
+  const promotions = promotionsOn(tx, sources, node);
+  if (typeof promotions === "string") throw failed(promotions);
+  const needsForce = unconfirmed === undefined || force ? "" : `${unconfirmed}, then add --force`;
+  if (needsForce !== "" && !dryRun) throw failed(needsForce);
+  const servicesOf = (source: NormalizedVolumeCopy): readonly string[] =>
+    isHome(source) ? source.homeOf : new VolumeNames(tx, homedMounts).on(node)(source.name);
+  const response = {
+    nodeId: node.id,
+    hostname: nodeName(node),
+    replicas: promotions.map(({ replica }) => ({ name: replica.name, ageMs: replicaAgeMs(replica, tx.atMs) ?? 0 })),
+    services: [...new Set(sources.flatMap(servicesOf))].sort(),
+    needsForce,
+    warnings: warningsOf(tx, first, promotions),
+  };
+  for (const { replica, source } of dryRun ? [] : promotions) {
+    for (const { id } of tx.volumeJobs.byOwner(source.id).filter(isReplicaJob)) tx.volumeJobs.remove(id);
+    activateCopy(tx, replica, {
+      services: servicesOf(source),
+      replaces: isReplica(source) ? [] : [source],
+      now: tx.atMs,
+    });
+  }
+  return response;
+}
+
+/** Among the nodes that can take over, the one whose oldest replica is the freshest. */
+function freshestNode(
+  tx: ReadTx,
+  first: NormalizedVolumeCopy,
+  sources: readonly NormalizedVolumeCopy[],
+): NormalizedNode {
+  const choices = promotable(tx, first)
+    .flatMap(({ nodeId }) => tx.nodes.get(nodeId) ?? [])
+    .map((node) => ({ node, promotions: promotionsOn(tx, sources, node) }));
+  const usable = choices.flatMap(({ node, promotions }) => {
+    if (typeof promotions === "string") return [];
+    const oldest = (key: "epoch" | "replicatedAtMs"): number =>
+      Math.min(...promotions.map(({ replica }) => replica.disk?.[key] ?? 0));
+    return [{ node, epoch: oldest("epoch"), atMs: oldest("replicatedAtMs") }];
+  });
+  const [best] = usable.sort((a, b) => b.epoch - a.epoch || b.atMs - a.atMs);
+  if (best !== undefined) return best.node;
+  const reasons = choices.flatMap(({ promotions }) => (typeof promotions === "string" ? [promotions] : []));
+  throw failed(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
+}
+
+/** Returns the reason instead if the node cannot take over. */
+function promotionsOn(
+  tx: ReadTx,
+  sources: readonly NormalizedVolumeCopy[],
+  node: NormalizedNode,
+): readonly Promotion[] | string {
+  const host = nodeName(node);
+  const promotions: Promotion[] = [];
+  for (const source of sources) {
+    const replica = promotable(tx, source).find(({ nodeId }) => nodeId === node.id);
+    const why = promotions.length === 0 ? "" : `, which the same task needs as volume ${sources[0]?.name ?? ""}`;
+    if (replica === undefined) return `node ${host} has no complete replica of volume ${source.name}${why}`;
+    if (!couldRunOn(tx, source, node))
+      return `the services of volume ${source.name} cannot run on ${host}: check their constraints, and that it has btrfs`;
+    promotions.push({ source, replica });
+  }
+  if (isAvailable(node)) return promotions;
+  const { message, remedy } = rejectedByState(node);
+  return `the replica on ${host} cannot be promoted (${message}): ${remedy}`;
+}
+
+function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonly Promotion[]): readonly string[] {
+  const fresher = promotions.flatMap(({ replica, source }) => {
+    const [best = replica] = promotable(tx, source);
+    return best.id === replica.id ? [] : [`node ${hostOf(tx, best)} has a fresher replica of volume ${source.name}`];
+  });
+  const isUp = tx.nodes.get(first.nodeId)?.status.hostAnswers === true;
+  return [
+    ...(isUp ? [`the host of ${hostOf(tx, first)} still responds, so its containers are probably running`] : []),
+    ...(promotions.length > 1
+      ? ["each volume is replicated separately, so their contents are from different times"]
+      : []),
+    ...fresher,
+  ];
+}

@@ -1,0 +1,109 @@
+// Finds what a failover replaces, and checks that nothing can still write to it.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { replicasOf as taskCountOf } from "../../../../proto/model/service/mode.ts";
+import { taskName } from "../../../../proto/model/task/name.ts";
+import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
+import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
+import { isPrimary, isReplica, replicasOf } from "../../../../proto/model/volume/replica-health.ts";
+import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../../store/tx.ts";
+import { copyId, hostOf, isHome } from "../../../volumes/copies.ts";
+import { whyBlocked } from "../../../volumes/epochs/blocked.ts";
+import { nodesOf } from "../../../volumes/obstacle.ts";
+import { servicesOn } from "../../../volumes/replicas/desired.ts";
+import { hasStarted, nextTaskOf, usesOf } from "../../../volumes/uses.ts";
+
+/** The complete replicas that could replace `source`, which may itself be one. The freshest comes first. */
+export function promotable(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
+  return replicasOf({ ...source, id: "" }, tx.volumes.byName(source.name)).filter(
+    ({ disk, missing }) => !missing && (disk?.replicatedAtMs ?? 0) > 0,
+  );
+}
+
+/** Returns the copy that the replicas were taken from, or one of them if that copy is not known. */
+export function findSource(tx: ReadTx, name: string, nodeId: string | undefined): NormalizedVolumeCopy {
+  const copies = tx.volumes.byName(name);
+  if (copies.length === 0)
+    throw new SwarmError("NotFound", `no node has a volume ${name}: "tsswarm volume ls --cluster" lists the volumes`);
+  const lineages = Map.groupBy(copies, lineageOf).values();
+  const sources = [...lineages]
+    .flatMap((own) => own.find(isHome) ?? own.find(isPrimary) ?? own.find(isReplica) ?? [])
+    .filter((source) => promotable(tx, source).length > 0);
+  const onNode = sources.filter((source) => promotable(tx, source).some((replica) => replica.nodeId === nodeId));
+  const current = sources.filter(isPrimary);
+  const [source, ...others] = [onNode, current, sources].find((list) => list.length > 0) ?? [];
+  if (source === undefined)
+    throw failed(
+      `volume ${name} has no complete replica: restore a backup with "tsswarm volume restore ${name}", or choose another copy with "tsswarm volume use ${name} NODE"`,
+    );
+  if (others.length === 0) return source;
+  throw failed(
+    `the volumes ${name} on ${nodesOf(tx, [source, ...others])} are unrelated: choose a replica with --node`,
+  );
+}
+
+/** Returns `source` and the other homes on its node that the same tasks need. */
+export function withCompanions(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
+  const group = new Map([[source.id, source]]);
+  // A map's iteration includes the entries that are added meanwhile.
+  for (const copy of group.values()) {
+    for (const service of servicesOn(tx, copy)) {
+      for (let slot = 1; slot <= Math.max(1, taskCountOf(service.spec) ?? 1); slot += 1) {
+        const names = usesOf(service, nextTaskOf(service, slot)).map(({ name }) => name);
+        if (!names.includes(copy.name)) continue;
+        const homes = names.flatMap((name) => tx.volumes.get(copyId({ name, nodeId: source.nodeId })) ?? []);
+        for (const home of homes.filter(isHome)) group.set(home.id, home);
+      }
+    }
+  }
+  return [...group.values()];
+}
+
+/**
+ * Throws unless the sources may be replaced. Returns what only the operator can vouch for, or undefined if the writer's
+ * exit is confirmed.
+ */
+export function unconfirmedExit(tx: ReadTx, sources: readonly NormalizedVolumeCopy[]): string | undefined {
+  const [source] = sources;
+  if (source === undefined) return undefined;
+  const { name, nodeId } = source;
+  const host = hostOf(tx, source);
+  const state = tx.nodes.get(nodeId)?.status.state;
+  if (isReplica(source) || (state === NodeStatus_State.READY && whyBlocked(tx, source) !== undefined))
+    return `the node that last wrote to volume ${name} is unknown: make sure that it is off`;
+  const tasks = tx.tasks.byNode(nodeId).filter((task) => mountsAny(task, sources));
+  const writer = tasks.find(mayWrite);
+  if (state === undefined || state === NodeStatus_State.DOWN) {
+    // Without a task that has reported its exit, the writer may have been forgotten, or be a standalone container.
+    if (writer === undefined && tasks.some(hasStarted)) return undefined;
+    const what = writer === undefined ? "a container" : `task ${taskName(writer)}`;
+    return `${what} may still be writing to volume ${name} on ${host}: make sure that ${host} is off`;
+  }
+  if (state !== NodeStatus_State.READY)
+    throw failed(`node ${host} has not reported yet: try again when it is ready or down`);
+  const isLost = sources.some(({ missing }) => missing);
+  const move = `the home of volume ${name} on ${host} is available: move it without loss with "tsswarm volume move ${name} NODE"`;
+  if (writer === undefined || (isLost && !hasStarted(writer)))
+    return isLost ? undefined : `${move}. To give up its latest changes instead, make sure that nothing uses it`;
+  const stop = `stop task ${taskName(writer)} with "tsswarm service scale ${writer.serviceName}=0"`;
+  throw failed(isLost ? `volume ${name} is still in use on ${host}: ${stop}` : `${move}, or ${stop}`);
+}
+
+function mountsAny(task: NormalizedTask, copies: readonly NormalizedVolumeCopy[]): boolean {
+  return task.spec.container.mounts.some(
+    (mount) => !mount.readOnly && copies.some(({ name }) => name === mountSourceForSlot(mount, task)),
+  );
+}
+
+/** An orphaned task has never reported its exit. One with desired state READY has never been allowed to start. */
+function mayWrite({ desiredState, status }: NormalizedTask): boolean {
+  if (status.state === TaskState.ORPHANED) return true;
+  return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
+}
+
+export function failed(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
+}

@@ -1,0 +1,109 @@
+// Chooses the nodes that keep a volume's replicas. Read-only.
+// Invariant: a replicate job is given up only when enough other replicas are complete, or when it has nothing to lose.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import { hasFailed } from "../../../proto/model/volume/jobs.ts";
+import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
+import { isReplica, replicaAgeLimitMs } from "../../../proto/model/volume/replica-health.ts";
+import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
+import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { copyId } from "../copies.ts";
+import { servicesOn } from "./desired.ts";
+
+/** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
+export const REPLACE_AFTER_MS = 600_000;
+/** Failing jobs are kept, so that their nodes are not chosen again, up to this many. */
+const FAILING_MAX = 3;
+
+export interface Replicated {
+  readonly home: NormalizedVolumeCopy;
+  readonly options: SizedOptions;
+  /** The home's replicate jobs. */
+  readonly jobs: readonly NormalizedVolumeJob[];
+  /** The node to which the volume is being moved. Its copy belongs to the move meanwhile. */
+  readonly moveTargetId: string | undefined;
+}
+
+export interface ReplicaPlacement {
+  readonly nodeIds: readonly string[];
+  /** When the result may change without an event. */
+  readonly recheckAtMs: UnixMs;
+}
+
+export function placeReplicas(tx: ReadTx, replicated: Replicated, now: UnixMs): ReplicaPlacement {
+  const { home, moveTargetId, options } = replicated;
+  const isLent = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
+  const desired = options.replicas - (isLent ? 2 : 1);
+  const holders = replicated.jobs
+    .filter(({ nodeId }) => nodeId !== moveTargetId && tx.nodes.get(nodeId) !== undefined)
+    .map((job) => ({ job, until: goodUntil(tx, replicated, job), isComplete: isComplete(tx, home, job.nodeId) }))
+    .sort((a, b) => Number(b.isComplete) - Number(a.isComplete) || a.job.meta.createdAtMs - b.job.meta.createdAtMs);
+  const good = holders.filter(({ until }) => until > now);
+  const best = good.slice(0, Math.max(0, desired));
+  const isEnough = best.length >= desired && best.every((holder) => holder.isComplete);
+  const failing = holders.filter((holder) => holder.until <= now && !holder.isComplete);
+  const kept = isEnough ? best : holders.filter((holder) => !failing.slice(0, -FAILING_MAX).includes(holder));
+  const added = best.length < desired ? candidates(tx, replicated).slice(0, desired - best.length) : [];
+  return {
+    nodeIds: [...kept.map(({ job }) => job.nodeId), ...added],
+    recheckAtMs: Math.min(Infinity, ...good.map(({ until }) => until)),
+  };
+}
+
+/** Whether the services of the home could run on the node after a failover. */
+export function couldRunOn(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedNode): boolean {
+  return hasBtrfs(node) && servicesOn(tx, home).every(({ spec }) => meetsPlacement(node, spec.task.placement));
+}
+
+function isComplete(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): boolean {
+  return replicatedAt(tx, home, nodeId) > 0;
+}
+
+function replicatedAt(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): UnixMs {
+  const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
+  const isOwn = copy !== undefined && isReplica(copy) && lineageOf(copy) === lineageOf(home);
+  return isOwn ? (copy.disk?.replicatedAtMs ?? 0) : 0;
+}
+
+/** Until when the job counts as one of the replicas: Infinity if nothing is wrong with it. */
+function goodUntil(tx: ReadTx, { home, options }: Replicated, job: NormalizedVolumeJob): UnixMs {
+  const node = tx.nodes.get(job.nodeId);
+  if (node === undefined || node.spec.availability === NodeSpec_Availability.DRAIN) return -Infinity;
+  if (!couldRunOn(tx, home, node) || hasFailed(job)) return -Infinity;
+  if (node.status.state === NodeStatus_State.DOWN) return (node.status.downAtMs ?? 0) + REPLACE_AFTER_MS;
+  const source = tx.nodes.get(home.nodeId);
+  // No other node would do better while the home is unavailable.
+  if (job.status.error === "" || source?.status.state !== NodeStatus_State.READY) return Infinity;
+  const since = [replicatedAt(tx, home, node.id), job.meta.createdAtMs, source.meta.updatedAtMs];
+  return Math.max(...since) + Math.max(REPLACE_AFTER_MS, replicaAgeLimitMs(options.replicaIntervalMs));
+}
+
+/** The IDs of the nodes that could take a new replica, the best first. */
+function candidates(tx: ReadTx, { home, moveTargetId, jobs }: Replicated): readonly string[] {
+  if (tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY || home.missing) return [];
+  const others = tx.volumeJobs.byVolume(home.name).filter((job) => job.ownerId !== home.id && job.peerNodeId !== "");
+  const taken = new Set([home.nodeId, moveTargetId, ...[...jobs, ...others].map(({ nodeId }) => nodeId)]);
+  return tx.nodes
+    .all()
+    .filter((node) => !taken.has(node.id) && isAvailable(node) && couldRunOn(tx, home, node))
+    .map(({ id }) => ({ id, cost: costOn(tx, home, id), load: tx.volumeJobs.byNode(id).length }))
+    .filter(({ cost }) => cost !== Infinity)
+    .sort((a, b) => a.cost - b.cost || a.load - b.load || (a.id < b.id ? -1 : 1))
+    .map(({ id }) => id);
+}
+
+/** Ranks what the node already has under the volume's name. Infinity if that must not become a replica. */
+function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number {
+  const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
+  if (copy === undefined) return 3;
+  if (lineageOf(copy) !== lineageOf(home) || (copy.disk?.capacityBytes ?? 0) === 0) return Infinity;
+  if (isReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
+  return diskStateOf(copy) === VolumeDisk_State.RETIRED ? 2 : Infinity;
+}

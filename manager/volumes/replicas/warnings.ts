@@ -1,0 +1,44 @@
+// Warns about a size or replicas that a service requests and will not get.
+
+import { printBytes } from "../../../proto/base/units.ts";
+import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { plainVolumeWarning } from "../../../proto/model/volume/replica-health.ts";
+import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { hasBtrfs } from "../../placement/filters.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { requirementsOf } from "../requirements.ts";
+import { type VolumeTask, homedMounts } from "../uses.ts";
+
+export function sizedWarnings(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
+  const { name: serviceName, task: taskSpec } = service.spec;
+  return taskSpec.container.mounts.flatMap((mount) => {
+    const options = sizedOptionsOf(mount);
+    if (options === undefined) return [];
+    const name = mountSourceForSlot(mount, task);
+    const required = requirementsOf(view, service, task).find((each) => each.name === name)?.copies;
+    const copies = (required ?? view.volumes.byName(name).filter(({ stale }) => !stale)).filter(
+      (copy) => copy.reported && !copy.missing && !awaitsActivation(copy),
+    );
+    const ofCopies = copies.flatMap((copy) => {
+      const capacityBytes = copy.disk?.capacityBytes ?? 0;
+      if (capacityBytes === 0) return [plainVolumeWarning(copy)];
+      if (capacityBytes <= options.capacityBytes) return [];
+      return [`volume ${name} keeps its size of ${printBytes(capacityBytes)}: a volume can only grow`];
+    });
+    if (options.replicas === 1 || mount.readOnly) return ofCopies;
+    if (!homedMounts(service).includes(mount))
+      return [
+        ...ofCopies,
+        `service ${serviceName} gets no replicas of volume ${mount.source || mount.target}: they need a named volume of a single-replica service, or {{.Task.Slot}} in the name`,
+      ];
+    const count = view.nodes.all().filter((node) => hasBtrfs(node) && meetsPlacement(node, taskSpec.placement)).length;
+    if (count >= options.replicas) return ofCopies;
+    return [
+      ...ofCopies,
+      `volume ${mount.source} needs ${options.replicas} nodes for its replicas, but service ${serviceName} can run on ${count} with btrfs: add nodes, or relax its constraints`,
+    ];
+  });
+}
