@@ -9,7 +9,7 @@ import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { CHECKS, type Check, affectedObject } from "./detect.ts";
+import { CHECKS, type Check, affectedObjects } from "./detect.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
 const RESOLVE_DELAY_MS = 60_000;
@@ -30,8 +30,7 @@ export class AlertPass implements Pass {
   }
 
   observe(event: StoreEvent): void {
-    const object = this.#isOn ? affectedObject(event) : undefined;
-    if (object !== undefined) this.#mark(object);
+    if (this.#isOn) for (const object of affectedObjects(event)) this.#mark(object);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -41,7 +40,7 @@ export class AlertPass implements Pass {
     if (!wasOn) this.#markAll(tx);
     for (const [key, at] of this.#wakes) if (at <= now) this.#dirty.add(key);
     const isDone = visit(tx, this.#dirty, (key) => {
-      const [position, id = ""] = key.split("/");
+      const [, position, id = ""] = /^(\d+)\/(.*)$/s.exec(key) ?? [];
       const check = CHECKS[Number(position)];
       if (check !== undefined && !this.#evaluate(tx, { check, id, key }, { now, limit })) return "full";
       return check?.event === "crash-loop" ? tx.tasks.byService(id).length : 1;
@@ -59,6 +58,8 @@ export class AlertPass implements Pass {
     for (const { id } of view.services.all()) this.#mark({ type: "service", id });
     for (const { id } of view.certificates.all()) this.#mark({ type: "certificate", id });
     for (const { stack } of view.deployments.all()) this.#mark({ type: "stack", id: stack });
+    for (const { id } of view.backupStates.all()) this.#mark({ type: "backup", id });
+    for (const { name } of view.volumes.all()) this.#mark({ type: "volume", id: name });
     for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
   }
 

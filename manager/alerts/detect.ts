@@ -10,15 +10,27 @@ import {
   suggestsCrashLoop,
   updateFailed,
 } from "../../proto/model/monitoring/conditions.ts";
+import {
+  type NamedVolume,
+  backupFailed,
+  backupOverdue,
+  moveFailed,
+  nextReplicaTrouble,
+  replicaTrouble,
+} from "../../proto/model/monitoring/volume-conditions.ts";
 import type { AlertEvent } from "../../proto/model/monitoring/webhook.ts";
+import { overdueAtMs } from "../../proto/model/volume/backup-health.ts";
+import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface Check {
   readonly event: AlertEvent;
-  readonly objectType: "node" | "service" | "stack" | "certificate";
+  /** Stacks and volumes are identified by name. */
+  readonly objectType: "node" | "service" | "stack" | "certificate" | "backup" | "volume";
   readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
   /** How often to recheck a condition that can clear with time alone. */
   readonly everyMs?: number;
@@ -47,15 +59,57 @@ export const CHECKS: readonly Check[] = [
     find: (view, id, now) => certificateTrouble(view.certificates.get(id), now),
     nextAtMs: (view, id, now) => nextTrouble(view.certificates.get(id), now),
   },
+  {
+    event: "backup-failed",
+    objectType: "backup",
+    find: (view, id, now) => backupFailed(view.backupStates.get(id), now),
+  },
+  {
+    event: "backup-overdue",
+    objectType: "backup",
+    find: (view, id, now) => backupOverdue(view.backupStates.get(id), now),
+    nextAtMs: (view, id, now) => {
+      const state = view.backupStates.get(id);
+      const atMs = (state && overdueAtMs(state)) ?? 0;
+      return atMs > now ? atMs : undefined;
+    },
+  },
+  {
+    event: "replica",
+    objectType: "volume",
+    find: (view, name, now) => replicaTrouble(volumeNamed(view, name), now),
+    everyMs: 30_000,
+    nextAtMs: (view, name, now) => nextReplicaTrouble(volumeNamed(view, name), now),
+  },
+  {
+    event: "move-failed",
+    objectType: "volume",
+    find: (view, name) => moveFailed(name, view.volumes.byName(name).length === 0 ? [] : view.volumeMoves.all()),
+  },
 ];
 
-/** Returns the object that must be rechecked after a change. */
-export function affectedObject({
-  kind,
-  object,
-}: StoreEvent): { readonly type: string; readonly id: string } | undefined {
-  if (kind === "node" || kind === "service" || kind === "certificate") return { type: kind, id: object.id };
-  if (kind === "deployment") return { type: "stack", id: object.stack };
-  if (kind === "task" && suggestsCrashLoop(object)) return { type: "service", id: object.serviceId };
-  return undefined;
+function volumeNamed(view: ReadTx, name: string): NamedVolume {
+  const copies = view.volumes.byName(name);
+  const services = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => liveServiceNamed(view, each) ?? []);
+  return { copies, services, jobs: view.volumeJobs.byVolume(name) };
+}
+
+interface Subject {
+  readonly type: string;
+  readonly id: string;
+}
+
+/** Returns the objects that must be rechecked after a change. */
+export function affectedObjects({ kind, object }: StoreEvent): readonly Subject[] {
+  const volume = (id: string): Subject => ({ type: "volume", id });
+  if (kind === "node" || kind === "certificate") return [{ type: kind, id: object.id }];
+  if (kind === "service") {
+    const sized = object.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
+    return [{ type: kind, id: object.id }, ...sized.map(({ source }) => volume(source))];
+  }
+  if (kind === "deployment") return [{ type: "stack", id: object.stack }];
+  if (kind === "task") return suggestsCrashLoop(object) ? [{ type: "service", id: object.serviceId }] : [];
+  if (kind === "backupState") return [{ type: "backup", id: object.id }];
+  if (kind === "volume") return [volume(object.name)];
+  return kind === "volumeMove" ? object.volumes.map(volume) : [];
 }

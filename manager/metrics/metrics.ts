@@ -10,6 +10,7 @@ import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { certificateFamilies } from "../certificates/health.ts";
 import { nodeFamily, serviceFamilies } from "./cluster.ts";
+import { volumeFamilies } from "./volumes.ts";
 
 interface MetricsDeps {
   readonly log: ReplicatedLog;
@@ -38,6 +39,7 @@ export async function managerMetrics(deps: MetricsDeps, signal: AbortSignal): Pr
     ...leading.metrics(),
     nodeFamily(view),
     ...certificateFamilies(view),
+    ...volumeFamilies(view, clock.now()),
     ...(await serviceFamilies(view, clock, signal)),
   ];
 }

@@ -80,8 +80,9 @@ test("the metrics pass promtool and match the manual", async () => {
     const checked = await runProgram([join(PROGRAMS, "promtool"), "check", "metrics"], { input });
     assert.deepEqual(checked, { code: 0, stdout: "", stderr: "" });
   }
-  const withoutRedis = DOCUMENTED.filter((name) => !name.startsWith("tsswarm_redis_"));
-  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(withoutRedis));
+  // The lab has no Redis, replicas, moves or backups.
+  const expected = DOCUMENTED.filter((name) => !/^tsswarm_(redis|volume|backup)_/.test(name));
+  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(expected));
 });
 
 test("the services discovery role finds a service at its virtual IP", async () => {

@@ -3,6 +3,7 @@
 import { printBytes } from "../../../proto/base/units.ts";
 import { printResource } from "../../../proto/model/service/generic-resource.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { ENGINE_PACKAGES, type VolumeEngine } from "../../../proto/model/volume/jobs.ts";
 import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/json/objects.ts";
 import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";
@@ -10,6 +11,7 @@ import { type Section, pretty } from "../format/pretty.ts";
 
 export function prettyNode(node: NormalizedNode): string {
   const { description, managerStatus } = node;
+  const support = description.volumeSupport;
   const sections: readonly Section[] = [
     ["ID", node.id],
     ["Name", node.spec.name],
@@ -55,6 +57,13 @@ export function prettyNode(node: NormalizedNode): string {
       ],
     ],
     ["Engine Version", description.engineVersion],
+    [
+      "Volume Engines",
+      Object.keys(ENGINE_PACKAGES)
+        .filter((name) => support?.[name as VolumeEngine])
+        .join(", "),
+    ],
+    ["Volume Plugins", support?.drivers.join(", ") ?? ""],
     ["Engine Labels", labelTexts(description.engineLabels)],
     ["Certificate expires", node.certExpiresAtMs === 0 ? "" : new Date(node.certExpiresAtMs).toISOString()],
   ];

@@ -1,6 +1,7 @@
 // The views of networks, volumes, secrets and configs.
 
 import type { NoParams, Stream, TaskRow, View } from "./common.ts";
+import type { VolumeActivity } from "./volumes.ts";
 
 export interface NetworkRow {
   readonly id: string;
@@ -126,6 +127,7 @@ export interface ResourceViews {
   readonly networks: View<NoParams, { readonly networks: readonly NetworkRow[]; readonly ports: readonly PortRow[] }>;
   readonly network: View<{ readonly name: string }, NetworkDetail>;
   readonly volumes: View<NoParams, VolumeList>;
+  readonly volumeActivity: View<NoParams, VolumeActivity>;
   readonly files: View<NoParams, readonly FileRow[]>;
   readonly fileVersions: View<{ readonly id: string }, readonly FileVersionRow[]>;
 }

@@ -8,7 +8,18 @@ export type NormalizedWebhook = Webhook & { readonly meta: Meta };
 export type NormalizedAlert = Alert & { readonly meta: Meta };
 export type NormalizedWebhookMessage = WebhookMessage & { readonly meta: Meta };
 
-export const ALERT_EVENTS = ["crash-loop", "node-down", "disk", "update-failed", "no-quorum", "certificate"] as const;
+export const ALERT_EVENTS = [
+  "crash-loop",
+  "node-down",
+  "disk",
+  "update-failed",
+  "no-quorum",
+  "certificate",
+  "backup-failed",
+  "backup-overdue",
+  "replica",
+  "move-failed",
+] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
 
 export const SECRET_PREFIX = "whsec_";

@@ -1,7 +1,10 @@
 // The cluster's objects as one user may see them, by ID.
 
+import type { BackupState } from "../../../../proto/gen/backups.ts";
 import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
 import type { Deployment } from "../../../../proto/gen/stacks.ts";
+import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
+import type { VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import {
   type NormalizedFile,
   type NormalizedNetwork,
@@ -14,6 +17,8 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../../proto/model/objects.ts";
+import { withMeta } from "../../../../proto/model/service/stack.ts";
+import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
 
 export const WATCHED_KINDS: readonly string[] = [
   "node",
@@ -23,6 +28,10 @@ export const WATCHED_KINDS: readonly string[] = [
   "secret",
   "config",
   "deployment",
+  "volume",
+  "volumeMove",
+  "volumeJob",
+  "backupState",
 ];
 
 export interface Snapshot {
@@ -32,8 +41,12 @@ export interface Snapshot {
   readonly networks: ReadonlyMap<string, NormalizedNetwork>;
   readonly secrets: ReadonlyMap<string, NormalizedFile>;
   readonly configs: ReadonlyMap<string, NormalizedFile>;
-  /** Empty for a past time. */
+  /** This and the following maps are empty for a past time. */
   readonly deployments: ReadonlyMap<string, Deployment>;
+  readonly volumes: ReadonlyMap<string, VolumeCopy>;
+  readonly volumeMoves: ReadonlyMap<string, NormalizedVolumeMove>;
+  readonly volumeJobs: ReadonlyMap<string, VolumeJob>;
+  readonly backupStates: ReadonlyMap<string, BackupState>;
   tasksOf(serviceId: string): readonly NormalizedTask[];
   tasksOn(nodeId: string): readonly NormalizedTask[];
 }
@@ -74,6 +87,10 @@ export class Replica implements Snapshot {
   readonly secrets: Map<string, NormalizedFile> = new Map();
   readonly configs: Map<string, NormalizedFile> = new Map();
   readonly deployments: Map<string, Deployment> = new Map();
+  readonly volumes: Map<string, VolumeCopy> = new Map();
+  readonly volumeMoves: Map<string, NormalizedVolumeMove> = new Map();
+  readonly volumeJobs: Map<string, VolumeJob> = new Map();
+  readonly backupStates: Map<string, BackupState> = new Map();
   readonly #byService = new TaskIndex();
   readonly #byNode = new TaskIndex();
 
@@ -96,6 +113,10 @@ export class Replica implements Snapshot {
     else if (object?.$case === "secret") put(this.secrets, normalizeFile(object.value));
     else if (object?.$case === "config") put(this.configs, normalizeFile(object.value));
     else if (object?.$case === "deployment") put(this.deployments, object.value);
+    else if (object?.$case === "volume") put(this.volumes, object.value);
+    else if (object?.$case === "volumeMove") put(this.volumeMoves, withMeta(object.value));
+    else if (object?.$case === "volumeJob") put(this.volumeJobs, object.value);
+    else if (object?.$case === "backupState") put(this.backupStates, object.value);
     else if (object?.$case === "task") this.#applyTask(action, normalizeTask(object.value));
   }
 

@@ -6,6 +6,7 @@ import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
 import { doctorReport } from "./resources/doctor.ts";
 import { fileRows, fileVersions } from "./resources/files.ts";
 import { networkDetail, networkRows, portRows } from "./resources/networks.ts";
+import { volumeActivity } from "./resources/volume-activity.ts";
 import { listVolumes } from "./resources/volumes.ts";
 
 export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {
@@ -17,6 +18,8 @@ export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {
     throttleMs: 10_000,
     everyMs: 30_000,
   },
+  // Replicas and backups also become late without a change.
+  volumeActivity: { load: ({ nowMs, snapshot }) => volumeActivity(snapshot, nowMs), everyMs: 10_000 },
   files: { load: ({ snapshot }) => fileRows(snapshot) },
   fileVersions: { load: (context, { id = "" }) => fileVersions(context, id), throttleMs: 2_000 },
 };

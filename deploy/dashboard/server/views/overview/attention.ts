@@ -1,12 +1,18 @@
 // Lists the problems in the stored state, worst first. The conditions are those of alerts and of the CLI's progress.
 
 import {
+  type Finding,
   crashLoop,
   deployFailed,
   diskFull,
   nodeDown,
   updateFailed,
 } from "../../../../../proto/model/monitoring/conditions.ts";
+import {
+  backupFailed,
+  backupOverdue,
+  replicaTrouble,
+} from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
@@ -27,6 +33,9 @@ const TONES = {
   "Deploy failed": "error",
   "Update failed": "error",
   "Job failed": "error",
+  "Backup failed": "error",
+  "Backup overdue": "warning",
+  "Replica outdated or missing": "warning",
   "Disk nearly full": "warning",
   "Cannot be scheduled": "warning",
   "Deploy rolled back": "warning",
@@ -53,6 +62,7 @@ export function attentionOf(snapshot: Snapshot, nowMs: number): Attention {
     ...snapshot.nodes.values().flatMap(nodeProblems),
     ...ofServices.flat(),
     ...newest.values().flatMap(stackProblems),
+    ...volumeProblems(snapshot, nowMs),
   ]
     .sort((a, b) => ORDER.indexOf(a.label) - ORDER.indexOf(b.label) || byText(a.subject, b.subject))
     .map((problem) => ({ ...problem, tone: TONES[problem.label] }));
@@ -142,4 +152,25 @@ function* stackProblems(deployment: Deployment): Generator<Problem> {
   if (typeof failed !== "object") return;
   const label = deployment.state === DeploymentState.ROLLED_BACK ? "Deploy rolled back" : "Deploy failed";
   yield { label, subject: deployment.stack, reason: failed.reason, path: ["stacks", deployment.stack] };
+}
+
+function* volumeProblems({ backupStates, services, volumeJobs, volumes }: Snapshot, nowMs: number): Generator<Problem> {
+  const problem = (label: Problem["label"], found: Finding): readonly Problem[] =>
+    typeof found === "object" ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes"] }] : [];
+  for (const state of backupStates.values()) {
+    yield* problem("Backup failed", backupFailed(state, nowMs));
+    yield* problem("Backup overdue", backupOverdue(state, nowMs));
+  }
+  const named = Map.groupBy(
+    services.values().filter(({ pendingDelete }) => !pendingDelete),
+    ({ spec }) => spec.name,
+  );
+  const jobs = Map.groupBy(volumeJobs.values(), ({ volume }) => volume);
+  for (const [name, copies] of Map.groupBy(volumes.values(), (copy) => copy.name)) {
+    const users = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);
+    yield* problem(
+      "Replica outdated or missing",
+      replicaTrouble({ copies, services: users, jobs: jobs.get(name) ?? [] }, nowMs),
+    );
+  }
 }

@@ -48,6 +48,7 @@ const PREDICATES = new Map(
     "update rollback_paused": "paused its rollback",
     "update promoted": "had its canary promoted",
     "update rollback_completed": "was rolled back",
+    "backup ok": "succeeded",
     "volume_copy ok": "is usable again",
     "volume_copy stale": "is stale",
     "volume_copy missing": "is missing",

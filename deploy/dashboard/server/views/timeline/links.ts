@@ -16,6 +16,10 @@ const NOUNS = new Map([
   ["autoscale", "service"],
   ["leader", "node"],
   ["volume_copy", "copy of volume"],
+  ["volume_move", "move of volume"],
+  ["volume_job", "job for volume"],
+  ["backup", "backup of"],
+  ["backup_destination", "backup destination"],
   ["step", "deploy step"],
   ["revision", "revision of"],
   ["version", "version of"],
@@ -59,6 +63,9 @@ function pageOf(object: Named): string | undefined {
       return `/routes?q=${name}`;
     case "volume":
     case "volume_copy":
+    case "volume_move":
+    case "volume_job":
+    case "backup":
       return `/volumes?q=${name}`;
     default:
       return undefined;

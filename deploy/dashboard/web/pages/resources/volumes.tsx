@@ -13,6 +13,7 @@ import { Badge } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { NoMatch, ServiceLinks, Warnings } from "./lists.tsx";
 import { useRequest } from "./request.ts";
+import { VolumeActivityTables } from "./volume-activity.tsx";
 
 const STATUSES = new Map<string, readonly [tone: Tone, label: string, meaning: string]>([
   ["home", ["ok", "Home", "The data is here, so its tasks return to this node."]],
@@ -87,11 +88,12 @@ function Volumes(): VNode {
         />
       </div>
       {measured.error !== undefined && <ErrorNotice error={measured.error} />}
+      <VolumeActivityTables />
       <Loaded view={view}>
         {({ warnings }) => (
           <>
             <Warnings texts={[...new Set([...warnings, ...(measured.value?.warnings ?? [])])]} />
-            <Card isFlush>
+            <Card title="Copies" isFlush>
               <Table
                 label="Volumes"
                 columns={columnsFor(rows, measured.value?.copies)}

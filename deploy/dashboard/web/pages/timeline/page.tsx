@@ -27,6 +27,8 @@ const TYPES = Object.entries({
   leader: "Elections",
   network: "Networks",
   volume_copy: "Volume copies",
+  volume_move: "Volume moves",
+  backup: "Backups",
   secret: "Secrets",
   config: "Configs",
   certificate: "Certificates",

@@ -1,0 +1,81 @@
+// Metrics of replicas, backups and moves, computed from the store on each scrape. A cluster that has none reports none.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { BackupState } from "../../proto/gen/backups.ts";
+import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
+import type { VolumeCopy } from "../../proto/gen/volumes.ts";
+import { type MetricFamily, type MetricLabels, type MetricPoint, gauge } from "../../proto/model/monitoring/metrics.ts";
+import { type BackupHealth, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
+import { replicaHealth } from "../../proto/model/volume/replica-health.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
+  const all = [...replicaFamilies(view, now), ...backupFamilies(view.backupStates.all(), now), moveFamily(view)];
+  return all.filter(({ points }) => points.length > 0);
+}
+
+function replicaFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
+  const services = view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+  const volumes = replicaHealth({ copies: view.volumes.all(), services }, now);
+  const labelsOf = ({ hostname, name, nodeId }: VolumeCopy): MetricLabels => ({
+    volume: name,
+    node: hostname,
+    node_id: nodeId,
+  });
+  // Two homes of one lineage, until one of them is retired, have the same replicas.
+  const ages = new Map(volumes.flatMap(({ replicas }) => replicas.map(({ ageMs, copy }) => [copy, ageMs] as const)));
+  return [
+    gauge(
+      "tsswarm_volume_replica_age_seconds",
+      "Age of the data in a replica of a volume.",
+      [...ages].flatMap(([copy, ageMs]) =>
+        ageMs === undefined ? [] : { labels: labelsOf(copy), value: ageMs / 1_000 },
+      ),
+    ),
+    gauge(
+      "tsswarm_volume_desired_replicas",
+      "Number of replicas that a volume should have, without its home.",
+      volumes.map(({ desired, home }) => ({ labels: labelsOf(home), value: desired })),
+    ),
+    gauge(
+      "tsswarm_volume_current_replicas",
+      "Replicas of a volume that are complete and not outdated.",
+      volumes.map(({ home, replicas }) => ({
+        labels: labelsOf(home),
+        value: replicas.filter(({ ageMs, isOutdated }) => ageMs !== undefined && !isOutdated).length,
+      })),
+    ),
+  ];
+}
+
+function backupFamilies(states: readonly BackupState[], now: UnixMs): readonly MetricFamily[] {
+  const points = (valueOf: (state: BackupState) => number): readonly MetricPoint[] =>
+    states.map((state) => ({
+      labels: { volume: state.volume, destination: state.destinationName },
+      value: valueOf(state),
+    }));
+  const having = (health: BackupHealth): readonly MetricPoint[] =>
+    points((state) => Number(backupHealthOf(state, now) === health));
+  return [
+    gauge(
+      "tsswarm_backup_last_success_timestamp_seconds",
+      "When a backup last succeeded, or 0.",
+      points(({ succeededAtMs }) => succeededAtMs / 1_000),
+    ),
+    gauge("tsswarm_backup_failed", "1 from a failed backup until the next success.", having("failed")),
+    gauge("tsswarm_backup_overdue", "1 if a scheduled backup is late and has not failed.", having("overdue")),
+  ];
+}
+
+function moveFamily(view: ReadTx): MetricFamily {
+  const moves = Map.groupBy(view.volumeMoves.all(), ({ phase }) => phase);
+  const points = Object.entries(VolumeMove_Phase).map(([name, phase]) => ({
+    labels: { phase: name.toLowerCase() },
+    value: moves.get(phase)?.length ?? 0,
+  }));
+  return gauge(
+    "tsswarm_volume_moves",
+    "Volume moves by phase, including retained finished ones.",
+    moves.size > 0 ? points : [],
+  );
+}

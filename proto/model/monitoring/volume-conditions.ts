@@ -1,0 +1,74 @@
+// The conditions of backups, replicas and moves that raise alerts and that the dashboard lists as needing attention. Pure.
+
+import type { UnixMs } from "../../base/clock.ts";
+import type { BackupState } from "../../gen/backups.ts";
+import type { VolumeJob } from "../../gen/volume-jobs.ts";
+import { VolumeMove_Phase } from "../../gen/volume-moves.ts";
+import type { VolumeCopy } from "../../gen/volumes.ts";
+import type { NormalizedService } from "../objects.ts";
+import { backupErrorOf, backupHealthOf } from "../volume/backup-health.ts";
+import type { NormalizedVolumeMove } from "../volume/objects.ts";
+import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
+import type { Finding } from "./conditions.ts";
+
+/** How long a replica may be missing after a change of its volume or service, or after its first transfer advanced. */
+const MISSING_MS_MAX = 300_000;
+
+/** The copies and jobs of one volume name, and the services that have their home among the copies. */
+export interface NamedVolume {
+  readonly copies: readonly VolumeCopy[];
+  readonly jobs: readonly VolumeJob[];
+  readonly services: readonly NormalizedService[];
+}
+
+export function backupFailed(state: BackupState | undefined, now: UnixMs): Finding {
+  if (state === undefined || backupHealthOf(state, now) !== "failed") return "well";
+  return { objectName: backupName(state), reason: backupErrorOf(state) };
+}
+
+export function backupOverdue(state: BackupState | undefined, now: UnixMs): Finding {
+  const health = state && backupHealthOf(state, now);
+  if (state === undefined || health === "ok") return "well";
+  if (health === "failed") return "undecided";
+  return { objectName: backupName(state), reason: `it was due at ${new Date(state.dueAtMs).toISOString()}` };
+}
+
+function backupName({ destinationName, volume }: BackupState): string {
+  return `${volume === "" ? "cluster state" : volume} to ${destinationName}`;
+}
+
+export function replicaTrouble(volume: NamedVolume, now: UnixMs): Finding {
+  const unwell = replicaHealth(volume, now).filter(({ state }) => state !== "ok");
+  const found = unwell.find((health) => troubleAtMs(volume, health) <= now);
+  if (found === undefined) return unwell.length === 0 ? "well" : "undecided";
+  return { objectName: found.home.name, reason: found.message };
+}
+
+/** When `replicaTrouble` next changes with time alone. */
+export function nextReplicaTrouble(volume: NamedVolume, now: UnixMs): UnixMs | undefined {
+  const times = replicaHealth(volume, now).map((health) => troubleAtMs(volume, health));
+  return times.filter((atMs) => atMs > now).sort((a, b) => a - b)[0];
+}
+
+function troubleAtMs({ jobs, services }: NamedVolume, health: ReplicaHealth<VolumeCopy>): UnixMs {
+  const { home, outdatedAtMs, replicas, state } = health;
+  if (state === "ok") return outdatedAtMs ?? 0;
+  if (replicas.some(({ isOutdated }) => isOutdated)) return 0;
+  const complete = new Set(replicas.flatMap(({ ageMs, copy }) => (ageMs === undefined ? [] : [copy.nodeId])));
+  const transfers = jobs.filter(({ nodeId, work }) => work?.$case === "replicate" && !complete.has(nodeId));
+  const times = [
+    ...[home, ...services].map(({ meta }) => meta?.updatedAtMs ?? 0),
+    ...transfers.map(({ status }) => (status?.error === "" ? status.changedAtMs : 0)),
+  ];
+  return Math.max(...times) + MISSING_MS_MAX;
+}
+
+/** Looks only at the volume's latest move. */
+export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[]): Finding {
+  const [move] = moves
+    .filter(({ volumes }) => volumes.includes(name))
+    .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
+  if (move === undefined || move.phase === VolumeMove_Phase.COMPLETE) return "well";
+  if (move.phase !== VolumeMove_Phase.FAILED) return "undecided";
+  return { objectName: name, occurrence: move.id, reason: move.error };
+}
