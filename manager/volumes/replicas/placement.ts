@@ -15,12 +15,14 @@ import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
-import { servicesOn } from "./desired.ts";
+import { servicesOn, withCompanions } from "./desired.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
 export const REPLACE_AFTER_MS = 600_000;
 /** Failing jobs are kept, so that their nodes are not chosen again, up to this many. */
 const FAILING_MAX = 3;
+/** The rank of a node that has nothing to build on. */
+const NEW_COPY_COST = 3;
 
 export interface Replicated {
   readonly home: NormalizedVolumeCopy;
@@ -90,10 +92,13 @@ function candidates(tx: ReadTx, { home, moveTargetId, jobs }: Replicated): reado
   if (tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY || home.missing) return [];
   const others = tx.volumeJobs.byVolume(home.name).filter((job) => job.ownerId !== home.id && job.peerNodeId !== "");
   const taken = new Set([home.nodeId, moveTargetId, ...[...jobs, ...others].map(({ nodeId }) => nodeId)]);
+  // The volumes of one task can fail over only to a node that has a replica of each.
+  const beside = withCompanions(tx, home).flatMap(({ id }) => tx.volumeJobs.byOwner(id).map(({ nodeId }) => nodeId));
+  const costOf = (id: string): number => costOn(tx, home, id) - (beside.includes(id) ? NEW_COPY_COST + 1 : 0);
   return tx.nodes
     .all()
     .filter((node) => !taken.has(node.id) && isAvailable(node) && couldRunOn(tx, home, node))
-    .map(({ id }) => ({ id, cost: costOn(tx, home, id), load: tx.volumeJobs.byNode(id).length }))
+    .map(({ id }) => ({ id, cost: costOf(id), load: tx.volumeJobs.byNode(id).length }))
     .filter(({ cost }) => cost !== Infinity)
     .sort((a, b) => a.cost - b.cost || a.load - b.load || (a.id < b.id ? -1 : 1))
     .map(({ id }) => id);
@@ -102,7 +107,7 @@ function candidates(tx: ReadTx, { home, moveTargetId, jobs }: Replicated): reado
 /** Ranks what the node already has under the volume's name. Infinity if that must not become a replica. */
 function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number {
   const copy = tx.volumes.get(copyId({ name: home.name, nodeId }));
-  if (copy === undefined) return 3;
+  if (copy === undefined) return NEW_COPY_COST;
   if (lineageOf(copy) !== lineageOf(home) || (copy.disk?.capacityBytes ?? 0) === 0) return Infinity;
   if (isReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
   return diskStateOf(copy) === VolumeDisk_State.RETIRED ? 2 : Infinity;

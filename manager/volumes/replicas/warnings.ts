@@ -34,6 +34,12 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
         ...ofCopies,
         `service ${serviceName} gets no replicas of volume ${mount.source || mount.target}: they need a named volume of a single-replica service, or {{.Task.Slot}} in the name`,
       ];
+    const unreplicated = homedMounts(service).find((other) => (sizedOptionsOf(other)?.replicas ?? 1) === 1);
+    if (unreplicated !== undefined)
+      return [
+        ...ofCopies,
+        `service ${serviceName} cannot fail over unless all its volumes have replicas: add the options size and replicas to volume ${unreplicated.source}`,
+      ];
     const count = view.nodes.all().filter((node) => hasBtrfs(node) && meetsPlacement(node, taskSpec.placement)).length;
     if (count >= options.replicas) return ofCopies;
     return [

@@ -93,6 +93,8 @@ export function replicaHealth<Copy extends VolumeCopy>(
     const users = home.homeOf.flatMap((name) => named.get(name) ?? []);
     const options = home.reported ? desiredOptions(home, users) : undefined;
     if (options === undefined || options.replicas <= 1) return [];
+    // The leader gives it a lineage unless its service has one copy per node, which is never replicated.
+    if (home.homeOf.length === 0 && lineageOf(home) === "") return [];
     return [healthOf(home, { copies: byName.get(home.name) ?? [], options, now })];
   });
 }

@@ -13,11 +13,12 @@ import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { activateCopy } from "../../../volumes/epochs/activate.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
 import { VolumeNames } from "../../../volumes/names.ts";
+import { withCompanions } from "../../../volumes/replicas/desired.ts";
 import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
 import { couldRunOn } from "../../../volumes/replicas/placement.ts";
 import { homedMounts } from "../../../volumes/uses.ts";
 import { findNode } from "../../nodes/nodes.ts";
-import { failed, findSource, promotable, unconfirmedExit, withCompanions } from "./source.ts";
+import { failed, findSource, promotable, unconfirmedExit } from "./source.ts";
 
 interface Promotion {
   readonly source: NormalizedVolumeCopy;

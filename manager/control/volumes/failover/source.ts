@@ -3,18 +3,16 @@
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
-import { replicasOf as taskCountOf } from "../../../../proto/model/service/mode.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { isPrimary, isReplica, replicasOf } from "../../../../proto/model/volume/replica-health.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../../store/tx.ts";
-import { copyId, hostOf, isHome } from "../../../volumes/copies.ts";
+import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { whyBlocked } from "../../../volumes/epochs/blocked.ts";
 import { nodesOf } from "../../../volumes/obstacle.ts";
-import { servicesOn } from "../../../volumes/replicas/desired.ts";
-import { hasStarted, nextTaskOf, usesOf } from "../../../volumes/uses.ts";
+import { hasStarted } from "../../../volumes/uses.ts";
 
 /** The complete replicas that could replace `source`, which may itself be one. The freshest comes first. */
 export function promotable(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
@@ -43,23 +41,6 @@ export function findSource(tx: ReadTx, name: string, nodeId: string | undefined)
   throw failed(
     `the volumes ${name} on ${nodesOf(tx, [source, ...others])} are unrelated: choose a replica with --node`,
   );
-}
-
-/** Returns `source` and the other homes on its node that the same tasks need. */
-export function withCompanions(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
-  const group = new Map([[source.id, source]]);
-  // A map's iteration includes the entries that are added meanwhile.
-  for (const copy of group.values()) {
-    for (const service of servicesOn(tx, copy)) {
-      for (let slot = 1; slot <= Math.max(1, taskCountOf(service.spec) ?? 1); slot += 1) {
-        const names = usesOf(service, nextTaskOf(service, slot)).map(({ name }) => name);
-        if (!names.includes(copy.name)) continue;
-        const homes = names.flatMap((name) => tx.volumes.get(copyId({ name, nodeId: source.nodeId })) ?? []);
-        for (const home of homes.filter(isHome)) group.set(home.id, home);
-      }
-    }
-  }
-  return [...group.values()];
 }
 
 /**
