@@ -18,6 +18,22 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Create a cluster", "tsswarm swarm init"],
     ["Choose the address that other nodes connect to", "tsswarm swarm init --advertise-addr 192.0.2.10"],
   ],
+  "volume destination add": [
+    [
+      "Store backups in a bucket",
+      "tsswarm volume destination add offsite s3://backups/prod --endpoint https://s3.example.com --access-key-id KEY --secret-access-key-file s3.secret --passphrase-file passphrase.txt",
+    ],
+  ],
+  "volume backup": [
+    ["Back up a volume now", "tsswarm volume backup data"],
+    ["Back it up every night, and keep a week", "tsswarm volume backup data --schedule @daily --keep-daily 7"],
+    ["Back up the cluster's state every night", "tsswarm volume backup --cluster-state --schedule @daily"],
+  ],
+  "volume backups": [["Show whether the scheduled backups work", "tsswarm volume backups --schedules"]],
+  "volume restore": [
+    ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],
+    ["Restore an older backup beside it", "tsswarm volume restore data --backup 4f2a91c0 --as data-old"],
+  ],
   "route ca": [["Save the CA that clients must trust", "tsswarm route ca > internal-ca.pem"]],
   "route retry": [["Order again after fixing the host's DNS record", "tsswarm route retry shop.example.com"]],
   "swarm join": [

@@ -17,6 +17,8 @@ import { decryptBackup } from "./encryption.ts";
 import type { BootstrapResult } from "../membership/bootstrap.ts";
 import { Authority } from "../ca/authority.ts";
 import { draftStore } from "../membership/initial-state.ts";
+import { endRestore, isRestoring } from "../volumes/backups/restores.ts";
+import { removeJobsOf } from "../volumes/jobs.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../store/store.ts";
@@ -75,6 +77,7 @@ export async function restoreGroup(
   await endDeployments(draft);
   await suspendRestoredUsers(draft);
   await beginNewSeries(draft, random);
+  await endBackupWork(draft);
   await dropEarlierHold(draft);
   await dropVolumeWork(draft);
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
@@ -112,6 +115,18 @@ async function beginNewSeries(draft: Store, random: Random): Promise<void> {
     const repository = destination.repository && { ...destination.repository, series: newId(random) };
     await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository }));
   }
+}
+
+/** A volume restore that was in progress must not overwrite data that is now newer than its backup. */
+async function endBackupWork(draft: Store): Promise<void> {
+  const error = "the cluster's state was restored while it was in progress";
+  for (const restore of draft.view().volumeRestores.all().filter(isRestoring))
+    await draft.update((tx) => endRestore(tx, restore, { error, now: tx.atMs }));
+  for (const state of draft.view().backupStates.all())
+    await draft.update((tx) => {
+      removeJobsOf(tx, state.id);
+      tx.backupStates.update({ ...state, startedAtMs: 0, manual: undefined, needsCleanup: false });
+    });
 }
 
 function savedStore(clock: Clock, { index, state }: Backup): Store {

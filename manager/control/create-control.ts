@@ -3,6 +3,8 @@
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
+import { backupHandlers } from "./backups/handlers.ts";
+import type { BackupDeps } from "./backups/types.ts";
 import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
@@ -58,6 +60,7 @@ export interface ControlDeps
     PlanDeps,
     PlanDrainDeps,
     WebhookDeps,
+    BackupDeps,
     SendImageDeps,
     CredentialDeps {
   /** This node's connection to the cluster's Redis. */
@@ -114,6 +117,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
     failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
     getFailover: asHandler((request) => failoverProgress(store.view(), request)),
+
+    ...backupHandlers(deps),
 
     createNetwork: (request) => createNetwork(deps, request),
     listNetworks: paged((request) => listNetworks(store.view(), request)),

@@ -2,6 +2,8 @@
 // name, the image and the replica count. Omitting a kind here is a compile error.
 
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
+import { VolumeRestore_Phase } from "../../proto/gen/backups.ts";
+import { backupErrorOf } from "../../proto/model/volume/backup-health.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import { RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
@@ -91,11 +93,16 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: { name: volume, work: work?.$case, ...onNode(nodeId, find), reason: status.error },
     facts: { state: enumValueName(VolumeJobStatus_State, status.state) },
   }),
+  volumeRestore: ({ destinationName, error, hostname, phase, snapshotId, volume }) => ({
+    type: "volume_restore",
+    about: { name: volume, destination: destinationName, backup: snapshotId, to: hostname, reason: error },
+    facts: { state: enumValueName(VolumeRestore_Phase, phase) },
+  }),
   backupDestination: ({ name }) => ({ type: "backup_destination", about: { name } }),
-  backupState: ({ destinationName, error, snapshotId, volume }) => ({
+  backupState: (state) => ({
     type: "backup",
-    about: { name: volume, destination: destinationName, reason: error },
-    facts: { state: error === "" ? "ok" : "failed", backup: snapshotId },
+    about: { name: state.volume, destination: state.destinationName, reason: backupErrorOf(state) },
+    facts: { state: backupErrorOf(state) === "" ? "ok" : "failed", backup: state.snapshotId },
   }),
   service: ({ spec: { labels, mode, name, task }, updateStatus }) => ({
     type: "service",

@@ -43,6 +43,8 @@ import { DeployPass } from "../stacks/deploy-pass.ts";
 import { CredentialsPass } from "../stacks/credentials-pass.ts";
 import type { Store } from "../store/store.ts";
 import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
+import { BackupPass } from "../volumes/backups/backup-pass.ts";
+import { VolumeRestorePass } from "../volumes/backups/restore-pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
 
@@ -68,9 +70,11 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
+    new VolumeRestorePass(),
     new EpochPass(newTaskId),
     new HomePass(),
     new ReplicaPass(newTaskId),
+    new BackupPass(newTaskId),
     new UpdatePass(
       newTaskId,
       (tx, rollback) => whyNoRollback(deps, tx, rollback),

@@ -34,6 +34,7 @@ import { shipEvents } from "../events/ship.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { History } from "../history/types.ts";
 import { Autoscaler } from "./autoscaler.ts";
+import { BackupWorker } from "./backup-worker.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
@@ -130,6 +131,7 @@ export class LeaderServices {
       streams,
       redis: options.redis,
       alerts: options.alerts,
+      repositories: options.repositories,
       playOut: (service, signal) =>
         simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       playOutDrain: (nodes, signal) =>
@@ -187,7 +189,18 @@ export class LeaderServices {
       ...outside(clock, this.#options.acmeHttp),
     });
     group.spawn((stop) => issuer.run(stop));
-    const { redis, history } = this.#options;
+    const { redis, history, repositories } = this.#options;
+    if (repositories !== undefined) {
+      const backups = new BackupWorker({
+        store,
+        clock,
+        random,
+        repositories,
+        nodeId: log.self.nodeId,
+        images: this.imageSources.locations,
+      });
+      group.spawn((stop) => backups.run(stop));
+    }
     if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {

@@ -25,7 +25,14 @@ const TASKS_MAX = 200;
 const NODE_CHECKS_MAX = 4_000;
 
 /** A change of one of these may let a waiting task find a node. */
-const PLACING_KINDS: ReadonlySet<string> = new Set(["node", "service", "volume", "volumeMove", "cluster"]);
+const PLACING_KINDS: ReadonlySet<string> = new Set([
+  "node",
+  "service",
+  "volume",
+  "volumeMove",
+  "volumeRestore",
+  "cluster",
+]);
 
 interface Run {
   readonly now: UnixMs;

@@ -19,7 +19,7 @@ import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { User, UserCa } from "../../proto/gen/users.ts";
-import { BackupDestination, BackupState } from "../../proto/gen/backups.ts";
+import { BackupDestination, BackupState, VolumeRestore } from "../../proto/gen/backups.ts";
 import { VolumeJob } from "../../proto/gen/volume-jobs.ts";
 import { VolumeMove } from "../../proto/gen/volume-moves.ts";
 import {
@@ -27,6 +27,7 @@ import {
   type NormalizedBackupState,
   type NormalizedVolumeJob,
   type NormalizedVolumeMove,
+  type NormalizedVolumeRestore,
   normalizeVolumeJob,
 } from "../../proto/model/volume/objects.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
@@ -101,6 +102,7 @@ interface Types {
     };
   };
   readonly backupState: { readonly object: NormalizedBackupState; readonly lookups: { readonly byVolume: string } };
+  readonly volumeRestore: { readonly object: NormalizedVolumeRestore; readonly lookups: { readonly byVolume: string } };
   readonly volumeJob: {
     readonly object: NormalizedVolumeJob;
     readonly lookups: {
@@ -245,6 +247,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   backupState: {
     message: BackupState,
+    normalize: withMeta,
+    lookups: { byVolume: by(({ volume }) => volume) },
+    secrets: {},
+  },
+  volumeRestore: {
+    message: VolumeRestore,
     normalize: withMeta,
     lookups: { byVolume: by(({ volume }) => volume) },
     secrets: {},

@@ -11,6 +11,7 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { awaitedRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { cannotTake, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
@@ -44,6 +45,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
     ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
   );
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
+  const restoring = awaitedRestore(tx, task);
+  if (restoring !== undefined) return nowhere(restoring);
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
   const reason = blockedRequirement(tx, requirementsOf(tx, service, task));

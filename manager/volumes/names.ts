@@ -11,7 +11,7 @@ import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** A placeholder for any slot number during template expansion. */
-const ANY_SLOT = "7391846205";
+export const ANY_SLOT = "7391846205";
 
 type PlannedService = Pick<NormalizedService, "id" | "spec">;
 
@@ -95,9 +95,13 @@ function filledIn(source: string, info: TemplateContext): readonly string[] {
 
 /** Whether the name consists of the parts joined by one slot number. */
 function isJoinedBySlot(name: string, parts: readonly string[]): boolean {
+  return parts.length === 1 ? name === parts[0] : joiningSlot(name, parts) !== undefined;
+}
+
+/** The slot number that joins two or more parts into the name, if there is one. */
+export function joiningSlot(name: string, parts: readonly string[]): number | undefined {
   const [first = ""] = parts;
-  if (parts.length === 1) return name === first;
   const digits = (name.length - parts.join("").length) / (parts.length - 1);
   const slot = name.slice(first.length, first.length + digits);
-  return /^\d+$/.test(slot) && parts.join(slot) === name;
+  return /^\d+$/.test(slot) && parts.join(slot) === name ? Number(slot) : undefined;
 }

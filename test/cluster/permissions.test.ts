@@ -14,13 +14,14 @@ const words = (text: string): string[] => text.split(/,\s+/);
 
 const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser, listNodes, getNode,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
-  getTask, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
+  getTask, listBackupStates, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
   GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
   GET /networks, GET /networks/, GET /networks/{ref}, GET /secrets, GET /secrets/{ref}, GET /configs,
   GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
   GET /tasks/{ref}, POST /tsswarm/rpc`);
 const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
   planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
+  startBackup, listBackups, restoreVolume, cancelVolumeRestore, watchBackup,
   exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},

@@ -3,6 +3,7 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
+import type { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
@@ -45,6 +46,11 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       context,
       "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
     );
+  if (passphrase === "" && (await destinationsOf(context)).length > 0)
+    warn(
+      context,
+      "WARNING: the secrets of the backup destinations are NOT in this backup: use --passphrase-file to include them.",
+    );
   if (passphrase === "" && (await hasIssuedCertificates(context)))
     warn(
       context,
@@ -60,6 +66,7 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
 export async function warnOfEmptySecrets(context: Context): Promise<void> {
   for (const { error, origin } of await webhooksOf(context))
     if (error === URL_LOST) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
+  for (const { error } of await destinationsOf(context)) if (error !== "") warn(context, `WARNING: ${error}.`);
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;
   warn(context, `WARNING: the backup did not include the contents of these secrets: ${names.join(", ")}.`);
@@ -75,6 +82,11 @@ async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
   const control = await context.control();
   return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
+}
+
+async function destinationsOf(context: Context): Promise<readonly ListedBackupDestination[]> {
+  const pages = (await context.control()).listBackupDestinations({}, { signal: context.signal });
+  return collectPages(pages).then(({ destinations }) => destinations, noneIfUnknown);
 }
 
 async function hasIssuedCertificates(context: Context): Promise<boolean> {

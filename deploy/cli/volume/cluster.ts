@@ -78,7 +78,7 @@ export function addHomeCommands(command: Command, context: Context): void {
     });
 }
 
-function warnAll(context: Context, warnings: readonly string[]): void {
+export function warnAll(context: Context, warnings: readonly string[]): void {
   for (const warning of warnings) warn(context, `WARNING: ${warning}`);
 }
 

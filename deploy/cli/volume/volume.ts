@@ -13,6 +13,7 @@ import { type Columns, type Row, formatList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { addBackupCommands } from "./backups/commands.ts";
 import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
@@ -115,6 +116,7 @@ export function addVolume(command: Command, context: Context): void {
 
   addHomeCommands(command, context);
   addFailover(command, context);
+  addBackupCommands(command, context);
 }
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {

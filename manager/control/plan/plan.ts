@@ -10,7 +10,6 @@ import { type NormalizedService, type NormalizedTask, normalizeService } from ".
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
-import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -19,7 +18,7 @@ import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
-import { withEffectiveMounts } from "../services/mounts.ts";
+import { effectiveSpec } from "../services/effective.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/networks.ts";
 import { checkedSpec, findService, warningsOf } from "../services/services.ts";
 import { withRequestedCanary } from "../services/traffic-canary.ts";
@@ -46,13 +45,9 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const kept = withKeptSettings(checkedSpec(request), before?.spec);
-  const requested = withFileVersions(view, kept, before?.spec);
-  const mounted = checkedScaling(
-    withEffectiveMounts(requested, { before: before?.spec, store: deps.store }),
-    before?.spec,
-  );
-  const spec = withNetworkIds(view, withEffectiveDigest(mounted, { before: before?.spec, isResolved: true }));
+  const kept = effectiveSpec(view, checkedSpec(request), { before: before?.spec, store: deps.store });
+  const requested = checkedScaling(withFileVersions(view, kept, before?.spec), before?.spec);
+  const spec = withNetworkIds(view, withEffectiveDigest(requested, { before: before?.spec, isResolved: true }));
   if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(
       "AlreadyExists",

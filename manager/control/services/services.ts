@@ -27,7 +27,6 @@ import {
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { SERVICE_MODES, modeOf } from "../../../proto/model/service/mode.ts";
 import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
-import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
@@ -46,7 +45,7 @@ import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
 import { allowListWarnings } from "./allow-warnings.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
-import { withEffectiveMounts } from "./mounts.ts";
+import { effectiveSpec } from "./effective.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
 import { serviceWithCounts } from "./counts.ts";
@@ -70,10 +69,10 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = withEffectiveMounts(checkedScaling(withKeptSettings(checkedSpec(request), undefined), undefined), {
-    before: undefined,
-    store: deps.store,
-  });
+  const requested = checkedScaling(
+    effectiveSpec(deps.store.view(), checkedSpec(request), { before: undefined, store: deps.store }),
+    undefined,
+  );
   const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);

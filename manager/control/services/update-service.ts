@@ -13,7 +13,6 @@ import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
-import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
@@ -26,7 +25,7 @@ import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { omittedLogWarnings } from "./log-warnings.ts";
 import { withEffectiveDigest, withSupportedDigest } from "./image.ts";
-import { withEffectiveMounts } from "./mounts.ts";
+import { effectiveSpec } from "./effective.ts";
 import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
@@ -69,7 +68,7 @@ export async function updateService(
     const { spec: before } = service;
     const merged =
       requested &&
-      withEffectiveDigest(withEffectiveMounts(withKeptSettings(requested, before), { before, store: deps.store }), {
+      withEffectiveDigest(effectiveSpec(tx, requested, { before, store: deps.store }), {
         before,
         isResolved: request.imageResolved === true,
       });

@@ -16,7 +16,8 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
-import { withEffectiveMounts, withExplicitSharing } from "../services/mounts.ts";
+import { effectiveSpec } from "../services/effective.ts";
+import { withExplicitSharing } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
 import { checkImageVolumes } from "../services/storage-warnings.ts";
 import { validateServiceSpec } from "../validate/service.ts";
@@ -39,7 +40,7 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const before = liveServiceNamed(view, requested.spec.name);
   const kept = withKeptSettings(withExplicitSharing(labelled(requested.spec, stack)), before?.spec);
   validateServiceSpec(kept);
-  const meant = checkedScaling(withEffectiveMounts(kept, { before: before?.spec, store }), before?.spec);
+  const meant = checkedScaling(effectiveSpec(view, kept, { before: before?.spec, store }), before?.spec);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });

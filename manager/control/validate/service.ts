@@ -12,6 +12,8 @@ import {
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { FEW_PORTS_MAX, PORTS_MAX, isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { approximateBytes } from "../../store/size.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { checkBackupSchedules } from "./backups.ts";
 import { checkMode } from "./mode.ts";
 import { checkSpecLabels, checkName } from "./names.ts";
 import { checkAttachments } from "./attachments.ts";
@@ -44,6 +46,7 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });
   checkEndpointMode(spec);
   checkRoutes(spec);
+  checkBackupSchedules({ path: "backups", value: backupSchedulesOf(spec) });
   checkAttachments({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update });
   checkUpdateConfig({ path: "rollback", value: spec.rollback });

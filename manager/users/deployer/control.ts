@@ -17,6 +17,7 @@ import { fileKindName } from "../../control/secrets/validate.ts";
 import { findService } from "../../control/services/services.ts";
 import { exec } from "../../control/streams/exec.ts";
 import { logs } from "../../control/streams/logs.ts";
+import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
@@ -71,6 +72,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     },
     removeService: async ({ ref }, context) => control.removeService({ ref: service(ref).id }, context),
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
+
+    ...ownBackups(unguarded, user),
 
     createNetwork: control.createNetwork,
     removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(view, ref)).id }, context),

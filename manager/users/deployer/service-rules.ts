@@ -21,6 +21,7 @@ import { never } from "../../../proto/base/assert.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
 import { checkAttachment, checkPort } from "./network-rules.ts";
+import { checkBackupSchedules } from "./backups.ts";
 import { checkRoutes } from "./route-rules.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 import { checkTemplates } from "./templates.ts";
@@ -82,7 +83,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
   routes: checkRoutes,
-  backups: "any",
+  backups: checkBackupSchedules,
   autoscale: fields<AutoscalePolicy>({
     ...{ min: "any", max: "any", downDelayMs: "any", idleMs: "any" },
     ...{ requestsPerSecond: "any", nanoCpus: "any", memoryBytes: "any" },

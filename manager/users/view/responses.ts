@@ -19,6 +19,7 @@ import { file, network, node } from "./objects.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
+import { listedBackupStates } from "./volumes.ts";
 
 type Method = keyof Control.ControlService;
 type Response<M extends Method> = ReturnType<Control.ControlService[M]["responseDeserialize"]>;
@@ -44,6 +45,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
       ),
       warnings: each(withoutCause),
     }),
+  listBackupStates: listedBackupStates,
   listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
   getNetwork: (reader) =>
     maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings"], {

@@ -13,7 +13,7 @@ import { logConfig } from "./container.ts";
 import * as objects from "./objects.ts";
 import { serviceSpec } from "./specs.ts";
 import { revision, service, task } from "./tasks.ts";
-import { backupState, volumeJob, volumeMove } from "./volumes.ts";
+import { backupState, volumeJob, volumeMove, volumeRestore } from "./volumes.ts";
 
 export interface Reader {
   readonly user: NormalizedUser;
@@ -37,6 +37,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   volumeMove,
   volumeJob,
   backupState,
+  volumeRestore,
   backupDestination: ADMINS_ONLY,
   service: visibleService,
   task: visibleTask,

@@ -1,9 +1,17 @@
 // What viewers see of volume moves, jobs and backups. Errors are masked, because they can name a volume's files.
 
-import type { BackupState } from "../../../proto/gen/backups.ts";
+import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
+import type { BackupRetention } from "../../../proto/gen/backup-specs.ts";
+import type { BackupRun, BackupState, VolumeRestore } from "../../../proto/gen/backups.ts";
 import type * as Jobs from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeMove } from "../../../proto/gen/volume-moves.ts";
-import { type Mask, maskOf } from "./mask.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { KEEP_RULES } from "../../../proto/model/volume/backup-schedule.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { progressText } from "./text.ts";
 
@@ -30,7 +38,46 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
 export const backupState: Mask<BackupState> = maskOf<BackupState>()(
   [
     ...(["id", "volume", "destinationId", "destinationName", "dueAtMs", "startedAtMs", "succeededAtMs"] as const),
-    ...(["snapshotId", "sizeBytes", "failedAtMs"] as const),
+    ...([
+      "snapshotId",
+      "sizeBytes",
+      "failedAtMs",
+      "needsCleanup",
+      "crons",
+      "services",
+      "stack",
+      "runs",
+      "failures",
+    ] as const),
   ],
-  { meta, error: progressText, cleanupError: progressText, warnings: () => [] },
+  {
+    meta,
+    error: progressText,
+    cleanupError: progressText,
+    warnings: () => [],
+    keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
+    manual: maskOf<BackupRun>()(["nodeId", "stack"], {}),
+  },
 );
+
+export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
+  [
+    ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
+    ...(["phase", "phaseAtMs", "epoch"] as const),
+  ],
+  { meta, error: progressText, warnings: () => [] },
+);
+
+/** A deployer sees the errors of their own services' backups. */
+export function listedBackupStates({
+  user,
+  view,
+}: {
+  readonly user: NormalizedUser;
+  readonly view: ReadTx;
+}): Mask<ListBackupStatesResponse> {
+  const isOwn = (name: string): boolean => ownsStack(user, liveServiceNamed(view, name)?.spec.labels[STACK_LABEL]);
+  return maskOf<ListBackupStatesResponse>()([], {
+    states: each((state: BackupState) => (state.services.some(isOwn) ? state : backupState(state))),
+  });
+}

@@ -3,9 +3,14 @@
 
 import type { UnixMs } from "../../base/clock.ts";
 import type { BackupState } from "../../gen/backups.ts";
+import { nextBackupAtMs } from "./backup-schedule.ts";
 
 /** How long after its scheduled time a backup may take to succeed. */
 export const OVERDUE_AFTER_MS = 3_600_000;
+
+/** After this many retries, a backup is attempted only at its scheduled times. */
+const RETRIES_MAX = 6;
+const RETRY_FIRST_MS = 30_000;
 
 export type BackupHealth = "ok" | "failed" | "overdue";
 
@@ -30,4 +35,17 @@ export function overdueAtMs({ dueAtMs }: Progress): UnixMs | undefined {
 /** For example "volume data" or "the cluster's state". */
 export function backupSubject({ volume }: Pick<BackupState, "volume">): string {
   return volume === "" ? "the cluster's state" : `volume ${volume}`;
+}
+
+/** When the next scheduled backup starts, or the one that failed is tried again. Undefined without a schedule. */
+export function nextAttemptAtMs({ crons, dueAtMs, failedAtMs, failures }: BackupState): UnixMs | undefined {
+  if (dueAtMs === 0) return undefined;
+  if (failures === 0) return dueAtMs;
+  const retryAtMs = failures > RETRIES_MAX ? Infinity : failedAtMs + RETRY_FIRST_MS * 2 ** (failures - 1);
+  return Math.min(retryAtMs, ...crons.map((cron) => nextBackupAtMs(cron, failedAtMs)));
+}
+
+/** The first characters of a backup's ID, as restic shows them. */
+export function shortBackupId(id: string): string {
+  return id.slice(0, 8);
 }

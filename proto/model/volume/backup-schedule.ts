@@ -12,6 +12,8 @@ import { isGlobal, isJob } from "../service/mode.ts";
 import { isPerNode, isPerSlot, isSingleReplica, storageKindOf } from "./storage.ts";
 
 export const KEEP_RULES = ["last", "hourly", "daily", "weekly", "monthly", "yearly"] as const;
+export type KeepRule = (typeof KEEP_RULES)[number];
+export const KEEP_MAX = 10_000;
 
 export function backupSchedulesOf({ backups }: Pick<ServiceSpec, "backups">): readonly BackupSchedule[] {
   return backups?.schedules ?? [];
@@ -22,6 +24,10 @@ export function nextBackupAtMs(cron: string, after: UnixMs): UnixMs {
   const next = nextRun(parseCron(cron), { offset: () => 0, after });
   if (next === undefined) throw new SwarmError("InvalidArgument", `invalid schedule "${cron}": it matches no date`);
   return next;
+}
+
+export function retentionOf(countOf: (rule: KeepRule) => number): BackupRetention {
+  return Object.fromEntries(KEEP_RULES.map((rule) => [rule, countOf(rule)])) as Record<KeepRule, number>;
 }
 
 /** A retention without any rule keeps every backup, like an absent one. */

@@ -13,7 +13,7 @@ export const VOLUME_SUPPORT: Feature = {
 export const VOLUME_JOBS: Feature = {
   level: 3,
   what: "moving, replicating or restoring a volume",
-  fields: ["VolumeJob", "VolumeMove", "Node.spec.drainMovesVolumes?"],
+  fields: ["VolumeJob", "VolumeMove", "VolumeRestore", "Node.spec.drainMovesVolumes?"],
   otherwise: "refuse",
 };
 

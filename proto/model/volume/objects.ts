@@ -1,6 +1,6 @@
 // The stored objects of volume moves, jobs and backups.
 
-import type { BackupDestination, BackupState } from "../../gen/backups.ts";
+import type { BackupDestination, BackupState, VolumeRestore } from "../../gen/backups.ts";
 import type { Meta } from "../../gen/objects.ts";
 import { type VolumeJob, VolumeJobStatus } from "../../gen/volume-jobs.ts";
 import type { VolumeMove } from "../../gen/volume-moves.ts";
@@ -10,6 +10,7 @@ export type NormalizedVolumeJob = VolumeJob & { readonly meta: Meta; readonly st
 export type NormalizedVolumeMove = VolumeMove & { readonly meta: Meta };
 export type NormalizedBackupDestination = BackupDestination & { readonly meta: Meta };
 export type NormalizedBackupState = BackupState & { readonly meta: Meta };
+export type NormalizedVolumeRestore = VolumeRestore & { readonly meta: Meta };
 
 export function normalizeVolumeJob(job: VolumeJob): NormalizedVolumeJob {
   return { ...withMeta(job), status: job.status ?? VolumeJobStatus.create() };

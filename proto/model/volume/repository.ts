@@ -69,6 +69,8 @@ export interface Repositories {
 export interface RetentionRule {
   readonly volume: string;
   readonly keep: BackupRetention;
+  /** If set, only the backups with this `stack` count and can be removed. */
+  readonly stack?: string;
 }
 
 export type StoredState = Pick<StoredBackup, "id" | "sizeBytes">;

@@ -11,6 +11,7 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../../../proto/gen/control.ts";
 import { Issuer_Kind } from "../../../../proto/gen/certificates.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
+import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { UpdateUserRequest, UserSpec } from "../../../../proto/gen/users.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
@@ -96,6 +97,21 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   failoverVolume: { name: "data", nodeRef: "", force: false, dryRun: false },
   getFailover: { nodeId: "", names: ["data"] },
   forgetVolume: { name: "data", nodeRef: "", dryRun: false },
+  addBackupDestination: {
+    name: "disk",
+    repository: BackupRepository.create({ url: "/backups" }),
+    passphrase: "secret-new",
+  },
+  updateBackupDestination: { name: "disk", repository: undefined, passphrase: "" },
+  listBackupDestinations: {},
+  removeBackupDestination: { ref: "other" },
+  setBackupSchedule: { volume: "data", destination: "", cron: "@daily", keep: undefined },
+  startBackup: { volume: "", destination: "", nodeRef: "" },
+  listBackupStates: { destination: "" },
+  listBackups: { destination: "" },
+  restoreVolume: { volume: "data", backupRef: "", destination: "", target: "", nodeRef: "", overwrite: false },
+  cancelVolumeRestore: { ref: "data" },
+  watchBackup: { ref: "backupState" },
   createNetwork: { spec: NetworkSpec.create({ name: "app" }) },
   listNetworks: { filters: [] },
   getNetwork: { ref: "network" },

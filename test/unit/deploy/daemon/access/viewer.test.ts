@@ -39,6 +39,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listNodes: [ALL],
   getNode: [{ ref: "m1" }],
   listClusterVolumes: [{ ...ALL, sizes: true }],
+  listBackupStates: [{ destination: "" }],
   listNetworks: [ALL],
   getNetwork: [{ ref: "shop_back" }],
   listServices: [ALL],

@@ -1,0 +1,89 @@
+// `volume backup`: runs a backup and waits for it, or stores a schedule.
+
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { BackupState } from "../../../../proto/gen/backups.ts";
+import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import {
+  KEEP_RULES,
+  type KeepRule,
+  nextBackupAtMs,
+  printRetention,
+  retentionOf,
+} from "../../../../proto/model/volume/backup-schedule.ts";
+import { type Context, print } from "../../context.ts";
+import { capitalize } from "../../format/capitalize.ts";
+import { nodeRef } from "../../node/ref.ts";
+import { warnAll } from "../cluster.ts";
+import { follow, subjectOf } from "./progress.ts";
+
+type KeepFlag = `keep${Capitalize<KeepRule>}`;
+
+export interface BackupOptions extends Readonly<Partial<Record<KeepFlag, number>>> {
+  readonly clusterState?: boolean;
+  readonly to?: string;
+  readonly node?: string;
+  readonly schedule?: string;
+  readonly detach?: boolean;
+  readonly quiet?: boolean;
+}
+
+/** How many backups that others started the command waits for before its own. */
+const TURNS_MAX = 10;
+
+export async function backUp(context: Context, name: string | undefined, options: BackupOptions): Promise<void> {
+  const volume = subjectOf(name, options);
+  if (volume === undefined) throw invalid("specify a volume, or --cluster-state");
+  const { schedule } = options;
+  const countOf = (rule: KeepRule): number => options[`keep${capitalize(rule)}` as KeepFlag] ?? 0;
+  const given = KEEP_RULES.find((rule) => countOf(rule) > 0);
+  if (given !== undefined && (schedule === undefined || schedule === "none"))
+    throw invalid(`--keep-${given} needs a --schedule`);
+  if (schedule === undefined) return backUpNow(context, volume, options);
+  const cron = schedule === "none" ? "" : schedule;
+  // An empty value would remove the schedule.
+  if (schedule !== "none") nextBackupAtMs(schedule, 0);
+  const keep = retentionOf(countOf);
+  const request = { volume, cron, keep, destination: options.to ?? "" };
+  const control = await context.control();
+  const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
+  const what = `backups of ${backupSubject(request)} to ${destination}`;
+  const first = new Date(nextAtMs).toISOString().replace(".000", "");
+  if (cron === "") print(context, `Removed the schedule for ${what}. Existing backups are kept.`);
+  else print(context, `Scheduled ${what}, keeping ${printRetention(keep)}. The next one starts at ${first}.`);
+  warnAll(context, warnings);
+}
+
+async function backUpNow(context: Context, volume: string, options: BackupOptions): Promise<void> {
+  const { detach = false, quiet = false, to: destination = "" } = options;
+  const control = await context.control();
+  const request = { volume, destination, nodeRef: await nodeRef(context, options.node ?? "") };
+  const subject = backupSubject(request);
+  for (let turn = 0; turn < TURNS_MAX; turn += 1) {
+    const {
+      started,
+      state = BackupState.create(),
+      warnings,
+    } = await control.startBackup(request, { signal: context.signal });
+    warnAll(context, warnings);
+    if (detach && !started) throw new SwarmError("FailedPrecondition", `a backup of ${subject} is already in progress`);
+    if (detach) return print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+    const ended = await untilEnded(context, state, quiet);
+    if (!started) continue;
+    if (ended.error !== "")
+      throw new SwarmError("FailedPrecondition", `the backup of ${subject} failed: ${ended.error}`);
+    const id = shortBackupId(ended.snapshotId);
+    const size = printDecimalBytes(ended.sizeBytes);
+    print(context, quiet ? id : `Backed up ${subject} (${size}) to ${ended.destinationName} as ${id}.`);
+    return warnAll(context, ended.warnings);
+  }
+  throw new SwarmError("FailedPrecondition", `other backups of ${subject} keep starting: try again later`);
+}
+
+async function untilEnded(context: Context, { id, runs }: BackupState, quiet: boolean): Promise<BackupState> {
+  const { state = BackupState.create() } = await follow(context, {
+    ...{ id, quiet },
+    isOver: (progress) => progress.state?.runs !== runs || progress.state.startedAtMs === 0,
+  });
+  return state;
+}

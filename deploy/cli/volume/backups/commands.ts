@@ -1,0 +1,67 @@
+// Defines `volume backup`, `volume backups`, `volume restore` and `volume destination`.
+
+import { type Command, Option } from "commander";
+import { KEEP_MAX, KEEP_RULES } from "../../../../proto/model/volume/backup-schedule.ts";
+import type { Context } from "../../context.ts";
+import { FORMAT_HELP, parseIntegerFlag } from "../../options.ts";
+import { type BackupOptions, backUp } from "./backup.ts";
+import { addDestinationCommands } from "./destination.ts";
+import { type BackupListOptions, listBackups } from "./list.ts";
+import { type RestoreOptions, restore } from "./restore.ts";
+
+const PERIODS = { hourly: "hours", daily: "days", weekly: "weeks", monthly: "months", yearly: "years" };
+
+export function addBackupCommands(command: Command, context: Context): void {
+  const backup = command
+    .command("backup")
+    .description("Back up a volume or the cluster's state, now or on a schedule")
+    .argument("[volume]")
+    .option("--cluster-state", "Back up the cluster's state instead of a volume")
+    .option("--to <string>", "Backup destination (default: the only one)")
+    .addOption(new Option("--node <string>", "Node whose copy to back up (default: the home)").conflicts("schedule"))
+    .option("--schedule <string>", "Back up on this cron schedule, in UTC, instead of now; 'none' removes the schedule")
+    .addOption(new Option("-d, --detach", "Exit without waiting for the backup").conflicts("schedule"))
+    .option("-q, --quiet", "Only display the backup's ID")
+    .action((name: string | undefined, options: BackupOptions) => backUp(context, name, options));
+  for (const rule of KEEP_RULES) {
+    const what =
+      rule === "last" ? "this many of the newest backups" : `one backup for each of this many ${PERIODS[rule]}`;
+    backup.option(`--keep-${rule} <uint>`, `With --schedule, keep ${what}`, (text) =>
+      parseIntegerFlag(text, { flag: `--keep-${rule}`, min: 1, max: KEEP_MAX }),
+    );
+  }
+
+  command
+    .command("backups")
+    .description("List backups, or their schedules")
+    .argument("[volume]")
+    .option("--cluster-state", "Only list those of the cluster's state")
+    .option("--from <string>", "Only list those of this destination")
+    .option("--schedules", "List the schedules, with their last backup, next run and error")
+    .option("--format <string>", FORMAT_HELP)
+    .option("--no-trunc", "Do not truncate output")
+    .option("-q, --quiet", "Only display backup IDs")
+    .action((name: string | undefined, options: BackupListOptions) => listBackups(context, name, options));
+
+  command
+    .command("restore")
+    .description("Restore a volume from a backup")
+    .argument("<volume>")
+    .option("--backup <string>", "ID of the backup (default: the newest)")
+    .option("--from <string>", "Backup destination (default: any)")
+    .option("--as <string>", "Restore to a volume with this name")
+    .option("--node <string>", "Node to restore on (default: the home, or one where its services can run)")
+    .option("--overwrite", "Replace the volume's current data")
+    .addOption(
+      new Option("--cancel", "Cancel the restore that is in progress").conflicts([
+        "backup",
+        "from",
+        "node",
+        "overwrite",
+      ]),
+    )
+    .option("-d, --detach", "Exit without waiting for the restore")
+    .action((name: string, options: RestoreOptions) => restore(context, name, options));
+
+  addDestinationCommands(command.command("destination").description("Manage backup destinations"), context);
+}

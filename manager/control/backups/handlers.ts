@@ -1,0 +1,32 @@
+// The cluster API's handlers for backups and volume restores.
+
+import type { ClusterControl } from "../cluster-control.ts";
+import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
+import { listBackupStates, listBackups } from "./list.ts";
+import { cancelRestore, restoreVolume } from "./restore.ts";
+import { setSchedule } from "./schedule.ts";
+import { startBackup } from "./start.ts";
+import type { BackupDeps } from "./types.ts";
+import { watchBackup } from "./watch.ts";
+
+type BackupMethod = Extract<keyof ClusterControl, `${string}Backup${string}` | "cancelVolumeRestore" | "restoreVolume">;
+
+export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMethod> {
+  const { clock, store } = deps;
+  return {
+    addBackupDestination: (request, context) => addDestination(deps, request, context),
+    updateBackupDestination: (request, context) => updateDestination(deps, request, context),
+    listBackupDestinations: (_request, context) =>
+      yieldBetweenPages(listDestinations(store.view(), context), { clock, signal: context.signal }),
+    removeBackupDestination: ({ ref }, context) => removeDestination(deps, ref, context),
+    setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
+    startBackup: (request) => startBackup(deps, request),
+    listBackupStates: (request, { signal }) =>
+      yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),
+    listBackups: (request, { signal }) => listBackups(deps, request, signal),
+    restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
+    cancelVolumeRestore: ({ ref }) => cancelRestore(deps, ref),
+    watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
+  };
+}

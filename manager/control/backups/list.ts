@@ -1,0 +1,86 @@
+// Lists the backups in the destinations' repositories, and the state of the schedules.
+
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import {
+  type ListBackupStatesResponse,
+  type ListBackupsRequest,
+  type ListBackupsResponse,
+  ListedBackup,
+} from "../../../proto/gen/backup-control.ts";
+import { BackupState } from "../../../proto/gen/backups.ts";
+import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
+import type { BackupDeps } from "./types.ts";
+
+export function* listBackupStates(view: ReadTx, request: ListBackupsRequest): Generator<ListBackupStatesResponse> {
+  const { destination, volume } = request;
+  const all = (volume === undefined ? view.backupStates.all() : view.backupStates.byVolume(volume))
+    .filter(({ destinationName }) => destination === "" || destinationName === destination)
+    .sort((a, b) => a.volume.localeCompare(b.volume) || a.destinationName.localeCompare(b.destinationName));
+  for (const states of paginate(all, BackupState)) yield { states };
+}
+
+export async function* listBackups(
+  deps: BackupDeps,
+  request: ListBackupsRequest,
+  signal: AbortSignal,
+): AsyncGenerator<ListBackupsResponse> {
+  const { backups: all, ...notes } = await findBackups(deps, request, signal);
+  yield { backups: [], ...notes };
+  for await (const backups of yieldBetweenPages(paginate(all, ListedBackup), { clock: deps.clock, signal }))
+    yield { backups, warnings: [], errors: [] };
+}
+
+/** Returns the backups that the caller may see. A destination that cannot be read does not hide the others. */
+export async function findBackups(
+  deps: BackupDeps,
+  { destination, volume }: ListBackupsRequest,
+  signal: AbortSignal,
+): Promise<ListBackupsResponse> {
+  const { backupAccess } = deps;
+  const view = deps.store.view();
+  if (volume !== undefined) backupAccess?.requireVolume(view, volume);
+  if (volume !== undefined && volume !== "") checkVolumeName(volume);
+  const listings = await Promise.all(
+    findDestinations(view, destination).map((each) => read(deps, each, { volume, signal })),
+  );
+  const stackOf = backupAccess?.stacksOf(view);
+  return {
+    backups: listings
+      .flatMap(({ backups }) => backups)
+      .filter((backup) => stackOf === undefined || stackOf(backup.volume) === backup.stack)
+      .sort((a, b) => b.createdAtMs - a.createdAtMs),
+    warnings: listings.flatMap(({ warnings }) => warnings),
+    errors: listings.flatMap(({ errors }) => errors),
+  };
+}
+
+async function read(
+  deps: BackupDeps,
+  destination: NormalizedBackupDestination,
+  { signal, volume }: { readonly volume: string | undefined; readonly signal: AbortSignal },
+): Promise<ListBackupsResponse> {
+  const { name } = destination;
+  try {
+    const repository = repositoryOf(destination);
+    const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
+    return {
+      backups: backups.map(
+        ({ capacityBytes, createdAtMs, entries, id, kind, node, series, sizeBytes, stack, volume: source }) => ({
+          ...{ id, stack, node, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
+          isOwn: series === repository.series,
+          isEmpty: kind === "volume" && entries === 0,
+        }),
+      ),
+      warnings: isTruncated ? [`only the newest ${backups.length} backups in ${name} are listed`] : [],
+      errors: [],
+    };
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!isSwarmError(error)) throw error;
+    return { backups: [], warnings: [], errors: [`cannot read destination ${name}: ${errorText(error)}`] };
+  }
+}

@@ -1,0 +1,143 @@
+// Starts and cancels the restore of a volume. The restore pass commits it, so it continues without the caller.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { ListedBackup, RestoreVolumeRequest, RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
+import { VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
+import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import type { WriteTx } from "../../store/tx.ts";
+import { restoreTargetOf } from "../../volumes/backups/restore-target.ts";
+import { activeRestoreOf, endRestore, whyNotReplaceable } from "../../volumes/backups/restores.ts";
+import { ownersOf } from "../../volumes/backups/users.ts";
+import { checkNoOperation } from "../../volumes/epochs/busy.ts";
+import { createJob } from "../../volumes/jobs.ts";
+import { findNode } from "../nodes/nodes.ts";
+import { findDestination } from "./find.ts";
+import { findBackups } from "./list.ts";
+import type { BackupDeps } from "./types.ts";
+
+/** Includes those that ended in the last hour. */
+const RESTORES_MAX = 1_000;
+
+interface Choice {
+  readonly backup: ListedBackup;
+  readonly warnings: readonly string[];
+}
+
+export async function restoreVolume(
+  deps: BackupDeps,
+  request: RestoreVolumeRequest,
+  signal: AbortSignal,
+): Promise<RestoreVolumeResponse> {
+  const { backupRef, destination, volume } = request;
+  const target = request.target === "" ? volume : request.target;
+  for (const name of [volume, target]) {
+    deps.backupAccess?.requireVolume(deps.store.view(), name);
+    checkVolumeName(name);
+  }
+  const { backups, errors } = await findBackups(deps, { volume, destination }, signal);
+  const [error] = errors;
+  // The newest backup may be in the destination that cannot be read.
+  if (error !== undefined && (backupRef === "" || backups.length === 0))
+    throw new SwarmError("FailedPrecondition", backups.length === 0 ? error : `${error}; choose another with --from`);
+  const { backup, warnings } = backupRef === "" ? newest(backups, volume) : named(backups, request);
+  const begun = await deps.store.update((tx) => begin(deps, tx, { request: { ...request, target }, backup }));
+  return { ...begun, warnings: [...warnings, ...begun.warnings] };
+}
+
+/** Only a restore that is not committed yet can be cancelled. */
+export function cancelRestore({ backupAccess, store }: BackupDeps, volume: string): Promise<VolumeRestore> {
+  return store.update((tx) => {
+    backupAccess?.requireVolume(tx, volume);
+    checkVolumeName(volume);
+    const restore = activeRestoreOf(tx, volume);
+    if (restore === undefined) throw new SwarmError("NotFound", `volume ${volume} is not being restored`);
+    if (restore.phase !== Phase.DOWNLOADING)
+      throw new SwarmError("FailedPrecondition", `the restored volume ${volume} is already being installed`);
+    endRestore(tx, restore, { error: "it was cancelled", now: tx.atMs });
+    return restore;
+  });
+}
+
+/** Prefers this cluster's backups, because another cluster can have a volume of the same name. */
+function newest(all: readonly ListedBackup[], volume: string): Choice {
+  const filled = all.some(({ isEmpty }) => !isEmpty) ? all.filter(({ isEmpty }) => !isEmpty) : all;
+  const backup = filled.find(({ isOwn }) => isOwn) ?? filled[0];
+  const list = `"tsswarm volume backups ${volume}"`;
+  if (backup === undefined)
+    throw new SwarmError("NotFound", `volume ${volume} has no backups: "tsswarm volume backups" lists them all`);
+  const warnings = [
+    ...(all.slice(0, all.indexOf(backup)).some(({ isEmpty }) => isEmpty)
+      ? [`newer backups are of an empty volume and were skipped: see ${list}`]
+      : []),
+    ...(filled.some(({ isOwn }) => isOwn !== backup.isOwn)
+      ? [`backups by another cluster, or from before this one was rebuilt, were not considered: see ${list}`]
+      : []),
+  ];
+  return { backup, warnings };
+}
+
+function named(all: readonly ListedBackup[], { backupRef, volume }: RestoreVolumeRequest): Choice {
+  const [backup, ...others] = all.filter(({ id }) => id.startsWith(backupRef));
+  const ref = shortBackupId(backupRef);
+  if (backup === undefined)
+    throw new SwarmError(
+      "NotFound",
+      `volume ${volume} has no backup ${ref}: "tsswarm volume backups ${volume}" lists them`,
+    );
+  if (others.some(({ id }) => id !== backup.id))
+    throw new SwarmError("InvalidArgument", `backup ${ref} is ambiguous: give more of its ID`);
+  return { backup, warnings: [] };
+}
+
+function begin(
+  { backupAccess, random }: BackupDeps,
+  tx: WriteTx,
+  { backup, request }: { readonly backup: ListedBackup; readonly request: RestoreVolumeRequest },
+): RestoreVolumeResponse {
+  const { nodeRef, overwrite, target: volume } = request;
+  checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
+  if (tx.volumeRestores.count() >= RESTORES_MAX)
+    throw new SwarmError("ResourceExhausted", "too many volumes were restored in the last hour");
+  const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
+  const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
+  const { node, services, warnings } = restoreTargetOf(tx, {
+    name: volume,
+    node: nodeRef === "" ? undefined : findNode(tx, nodeRef),
+    isSized: sized !== undefined || backup.capacityBytes > 0,
+  });
+  backupAccess?.requireRestore(tx, { volume, services, stack: backup.stack });
+  const id = newId(random);
+  const { destination: destinationName, id: snapshotId } = backup;
+  const where = { nodeId: node.id, hostname: nodeName(node) };
+  const restore = withMeta(
+    VolumeRestore.create({
+      id,
+      volume,
+      ...where,
+      destinationName,
+      snapshotId,
+      overwrite,
+      services,
+      phaseAtMs: tx.atMs,
+    }),
+  );
+  const refusal = whyNotReplaceable(tx, restore);
+  if (refusal !== undefined) throw new SwarmError("FailedPrecondition", refusal);
+  const stack = backupAccess === undefined ? "" : backup.stack;
+  const mount = sized ?? mounts[0];
+  const label = stack === "" ? mount?.volumeStack : stack;
+  const value = RestoreWork.create({
+    ...{ snapshotId, overwrite, stack, stagedId: id, destinationId: findDestination(tx, destinationName).id },
+    options: sized?.volumeOptions ?? {},
+    labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
+  });
+  tx.volumeRestores.create(restore);
+  createJob(tx, { id: newId(random), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });
+  return { restore, backup, warnings };
+}

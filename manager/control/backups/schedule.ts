@@ -1,0 +1,73 @@
+// Checks the backup schedules of services against the cluster, and sets those that an admin stores in a destination.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
+import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
+import {
+  backupSchedulesOf,
+  effectiveRetention,
+  nextBackupAtMs,
+  unschedulableReason,
+} from "../../../proto/model/volume/backup-schedule.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { sourceOf } from "../../volumes/backups/source.ts";
+import { checkBackupSchedule } from "../validate/backups.ts";
+import { fieldError } from "../validate/fields.ts";
+import { findDestination } from "./find.ts";
+
+const SCHEDULES_MAX = 500;
+
+export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupScheduleResponse {
+  const { cron, volume } = request;
+  if (volume !== "") checkVolumeName(volume);
+  const destination = findDestination(tx, request.destination);
+  const { name } = destination;
+  const others = destination.schedules.filter((schedule) => schedule.volume !== volume);
+  const services = tx.backupStates.byVolume(volume).find((state) => state.destinationName === name)?.services ?? [];
+  const ofServices = services.map(
+    (service) => `service ${service} has its own schedule, which only its stack file changes`,
+  );
+  if (cron === "") {
+    if (others.length === destination.schedules.length)
+      throw new SwarmError("NotFound", ofServices[0] ?? `${backupSubject(request)} has no schedule for ${name}`);
+    tx.backupDestinations.update({ ...destination, schedules: others });
+    return { destination: name, nextAtMs: 0, warnings: ofServices };
+  }
+  const schedule = { volume, cron, destination: name, keep: effectiveRetention(request.keep) };
+  checkBackupSchedule({ path: "schedule", value: schedule });
+  if (others.length >= SCHEDULES_MAX)
+    throw new SwarmError("ResourceExhausted", `destination ${name} already has ${SCHEDULES_MAX} schedules`);
+  tx.backupDestinations.update({ ...destination, schedules: [...others, schedule] });
+  const source = volume === "" ? undefined : sourceOf(tx, { volume, services, manual: undefined });
+  const warnings = [
+    ...ofServices,
+    ...(source?.kind === "impossible" ? [`a backup would fail now: ${source.reason}`] : []),
+  ];
+  return { destination: name, nextAtMs: nextBackupAtMs(cron, tx.atMs), warnings };
+}
+
+/**
+ * Returns the spec without the schedules of volumes that it no longer mounts. Throws for a new schedule that cannot
+ * work. One that the service already has never blocks another change.
+ */
+export function checkedBackups(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  if (spec.backups === undefined) return spec;
+  const schedules = spec.backups.schedules.filter((schedule) => {
+    const { destination, volume } = schedule;
+    if (backupSchedulesOf(before ?? {}).some((had) => equalValues(had, schedule)))
+      return spec.task.container.mounts.some(({ source }) => source === volume);
+    const reason = unschedulableReason(spec, volume);
+    if (reason !== undefined) throw fieldError("backups", `volume ${volume} cannot be backed up: ${reason}`);
+    findDestination(view, destination);
+    return true;
+  });
+  return { ...spec, backups: schedules.length === 0 ? undefined : { schedules } };
+}

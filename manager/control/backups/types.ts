@@ -1,0 +1,30 @@
+// What the backup handlers depend on.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { Repositories } from "../../../proto/model/volume/repository.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+export interface BackupDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Absent if this manager cannot use backup destinations. */
+  readonly repositories?: Repositories | undefined;
+  /** Absent for callers with full access. */
+  readonly backupAccess?: BackupAccess;
+}
+
+/** Confines a deployer to their stacks. */
+export interface BackupAccess {
+  /** Returns a function that maps a volume's name to the caller's stack that it belongs to, or to undefined. */
+  readonly stacksOf: (view: ReadTx) => (volume: string) => string | undefined;
+  /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */
+  readonly requireVolume: (view: ReadTx, volume: string) => string;
+  /** Throws PermissionDenied unless the restored volume, and every service that would use it, is of the backup's stack. */
+  readonly requireRestore: (
+    view: ReadTx,
+    restore: { readonly volume: string; readonly services: readonly string[]; readonly stack: string },
+  ) => void;
+}

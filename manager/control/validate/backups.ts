@@ -1,0 +1,60 @@
+// Validates backup destinations and schedules. Errors never show a location or a credential, which may hold a secret.
+
+import { cleanPath } from "../../../proto/base/path.ts";
+import type { BackupRepository, BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
+import { type Field, checkList, checkNumber, checkText, fieldError, invalidField } from "./fields.ts";
+
+const SCHEDULES_MAX = 32;
+const TEXT_MAX = 1_024;
+const PEM_MAX = 65_536;
+const NAME = /^[a-zA-Z0-9][\w.-]{0,62}$/;
+const BUCKET_URL = /^s3:https?:\/\/[\w.:[\]-]+\/[\w.-]+(\/[^\s?#]*)?$/;
+
+export function checkBackupSchedules(schedules: Field<readonly BackupSchedule[]>): void {
+  checkList(schedules, SCHEDULES_MAX, checkBackupSchedule);
+}
+
+export function checkBackupSchedule({ path, value }: Field<BackupSchedule>): void {
+  checkText({ path: `${path}.volume`, value: value.volume }, TEXT_MAX);
+  checkDestinationName(value.destination);
+  nextBackupAtMs(value.cron, 0);
+  for (const rule of KEEP_RULES)
+    checkNumber({ path: `${path}.keep.${rule}`, value: value.keep?.[rule] ?? 0 }, { min: 0, max: KEEP_MAX });
+}
+
+export function checkDestinationName(name: string): void {
+  if (!NAME.test(name))
+    throw invalidField({ path: "destination", value: name }, "it must be 1 to 63 letters, digits, '.', '_' and '-'");
+}
+
+export function checkDestination(destination: {
+  readonly name: string;
+  readonly passphrase: string;
+  readonly repository: BackupRepository;
+}): void {
+  const { name, passphrase, repository } = destination;
+  const { accessKeyId, caPem, region, secretAccessKey, url } = repository;
+  checkDestinationName(name);
+  for (const [path, text] of Object.entries({ location: url, accessKeyId, secretAccessKey, region }))
+    if (text.length > TEXT_MAX || /\p{Cc}/u.test(text))
+      throw fieldError(path, `${path} must be one line of at most ${TEXT_MAX} characters`);
+  if (passphrase.trim() === "") throw fieldError("passphrase", "a passphrase is required: use --passphrase-file");
+  // restic trims a password that it reads from a file, so the operator could not open the repository with that file.
+  if (passphrase.length > TEXT_MAX || /\p{Cc}/u.test(passphrase) || passphrase !== passphrase.trim())
+    throw fieldError(
+      "passphrase",
+      `the passphrase must be one line of at most ${TEXT_MAX} characters, without spaces around it`,
+    );
+  if (caPem.length > PEM_MAX || caPem.includes("PRIVATE KEY"))
+    throw fieldError("caPem", `the CA file must contain only certificates, and at most ${PEM_MAX / 1_024} KiB`);
+  if (url.startsWith("/")) {
+    if (url === "/" || cleanPath(url) !== url)
+      throw fieldError("location", 'the directory must not be "/" or contain ".."');
+    if (`${accessKeyId}${secretAccessKey}${region}${caPem}` !== "")
+      throw fieldError("location", "a directory takes no access key, region or CA");
+  } else if (!BUCKET_URL.test(url))
+    throw fieldError("location", "the location must be s3://BUCKET/PREFIX or an absolute path");
+  else if (accessKeyId === "" || secretAccessKey === "")
+    throw fieldError("accessKeyId", "a bucket needs credentials: use --access-key-id and --secret-access-key-file");
+}

@@ -1,0 +1,72 @@
+// Confines a deployer's backups, restores and schedules to the volumes of their stacks. The managers know only a
+// volume's name, so each job also names the stack that the node must find in the volume's label.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import type { BackupSchedules } from "../../../proto/gen/backup-specs.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { denied } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { backupHandlers } from "../../control/backups/handlers.ts";
+import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
+import type { ClusterControl } from "../../control/cluster-control.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { StackNames, withServiceName } from "./names.ts";
+import type { ServiceScope } from "./rules.ts";
+
+type OwnMethod = "cancelVolumeRestore" | "listBackups" | "restoreVolume" | "startBackup" | "watchBackup";
+
+/** `deps.store` is unguarded, because these handlers check the user in each transaction. */
+export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<ClusterControl, OwnMethod> {
+  const handlers = backupHandlers({ ...deps, backupAccess: accessOf(user) });
+  const { cancelVolumeRestore, listBackups, restoreVolume, startBackup, watchBackup } = handlers;
+  return { cancelVolumeRestore, listBackups, restoreVolume, startBackup, watchBackup };
+}
+
+/** A deployer can keep any schedule that an admin set. */
+export function checkBackupSchedules({ schedules }: BackupSchedules, { before, review, spec }: ServiceScope): void {
+  for (const schedule of schedules) {
+    if (backupSchedulesOf(before ?? {}).some((had) => equalValues(had, schedule))) continue;
+    const name = withServiceName({ text: schedule.volume, service: spec.name });
+    if (stackOfName(review.user, review.names, name) === undefined)
+      review.adminOnly(`scheduling backups of volume ${schedule.volume}, which is not a volume of the stack,`);
+  }
+}
+
+function stackOfName({ spec }: NormalizedUser, names: StackNames, name: string): string | undefined {
+  return spec.stacks.toSorted().findLast((stack) => names.problem({ name, stack }) === undefined);
+}
+
+function accessOf(user: NormalizedUser): BackupAccess {
+  const requireVolume = (view: ReadTx, volume: string): string => {
+    const stack = stackOfName(user, new StackNames(view, user), volume);
+    if (stack !== undefined) return stack;
+    const subject = volume === "" ? "the cluster's state" : "a volume outside their stacks";
+    throw denied(user, `has no access to the backups of ${subject}: that requires the admin role`);
+  };
+  return {
+    stacksOf: (view) => {
+      const names = new StackNames(view, user);
+      return (volume) => stackOfName(user, names, volume);
+    },
+    requireVolume,
+    requireRestore: (view, { services, stack, volume }) => {
+      if (requireVolume(view, volume) !== stack)
+        throw denied(
+          user,
+          `may not restore a backup of stack ${stack} into another stack: that requires the admin role`,
+        );
+      const isOwn = (name: string): boolean => {
+        const service = liveServiceNamed(view, name);
+        return service === undefined ? name.startsWith(`${stack}_`) : service.spec.labels[STACK_LABEL] === stack;
+      };
+      const other = services.find((name) => !isOwn(name));
+      if (other !== undefined)
+        throw denied(
+          user,
+          `may not restore volume ${volume}, which service ${other} uses: that requires the admin role`,
+        );
+    },
+  };
+}

@@ -1,0 +1,153 @@
+// Starts the backups that are due, assigns those of volumes to nodes, and records their results. The leader's
+// BackupWorker backs up the cluster's state and applies retention.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
+import { BackupWork } from "../../../proto/gen/volume-jobs.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
+import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
+import { type NewId, type Pass, earlier } from "../../pass.ts";
+import type { StoreEvent } from "../../store/events.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { createJob, hasSucceeded } from "../jobs.ts";
+import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
+import { failed, isRunning, started, succeeded } from "./runs.ts";
+import { sourceOf } from "./source.ts";
+import { syncStates } from "./states.ts";
+
+const JOBS_MAX = 8;
+const JOBS_PER_NODE_MAX = 2;
+/** How long the result of a backup without a schedule is stored. */
+const UNSCHEDULED_MS = 3_600_000;
+/** How long a backup of the cluster's state waits for those of volumes. */
+const STATE_WAIT_MS = 15 * 60_000;
+
+const WATCHED_KINDS: ReadonlySet<string> = new Set([
+  ...["backupDestination", "backupState", "cluster", "node"],
+  ...["volume", "volumeJob", "volumeMove", "volumeRestore"],
+]);
+
+interface Run {
+  readonly tx: WriteTx;
+  readonly now: UnixMs;
+  /** The backup jobs that exist. */
+  readonly jobs: Set<NormalizedVolumeJob>;
+}
+
+export class BackupPass implements Pass {
+  readonly name = "backups";
+  readonly #newId: NewId;
+  #haveSchedulesChanged = false;
+  #isDirty = false;
+  #nextAtMs: UnixMs | null = null;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe(event: StoreEvent): void {
+    this.#haveSchedulesChanged ||= mayChangeSchedules(event);
+    this.#isDirty ||= this.#haveSchedulesChanged || WATCHED_KINDS.has(event.kind);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
+    if (this.#haveSchedulesChanged && !syncStates(tx, { limit, now, newId: this.#newId })) return now;
+    this.#haveSchedulesChanged = false;
+    const states = tx.backupStates.all().toSorted(inTurn);
+    const jobs = new Set(states.filter(isRunning).flatMap(({ id }) => tx.volumeJobs.byOwner(id)));
+    const times: (UnixMs | null)[] = [];
+    for (const state of states) {
+      // A step writes at most the state and one job, and the job is the smaller.
+      if (!tx.fits(limit - 1, [state])) return now;
+      times.push(isRunning(state) ? this.#advance({ tx, now, jobs }, state) : whenIdle({ tx, now, jobs }, state));
+    }
+    this.#isDirty = false;
+    this.#nextAtMs = earlier(times);
+    return this.#nextAtMs;
+  }
+
+  #advance(run: Run, state: NormalizedBackupState): UnixMs | null {
+    const { jobs, now, tx } = run;
+    const [job] = tx.volumeJobs.byOwner(state.id);
+    if (job === undefined) return this.#assign(run, state);
+    const failure = hasSucceeded(job) ? undefined : failureOf(tx, job, now);
+    if (failure === undefined && !hasSucceeded(job)) return stallsAtMs(job);
+    tx.volumeJobs.remove(job.id);
+    jobs.delete(job);
+    const { doneBytes, snapshotId, totalBytes, warnings } = job.status;
+    const result = { snapshotId, warnings, sizeBytes: Math.max(doneBytes, totalBytes) };
+    if (failure === undefined && snapshotId !== "") tx.backupStates.update(succeeded(state, result, now));
+    else if (!hasLeft(tx, state, job))
+      tx.backupStates.update(failed(state, failure ?? "the node reported no backup", now));
+    return now;
+  }
+
+  #assign({ jobs, now, tx }: Run, state: NormalizedBackupState): UnixMs | null {
+    const { id, manual, volume } = state;
+    const fail = (reason: string): UnixMs => {
+      tx.backupStates.update(failed(state, reason, now));
+      return now;
+    };
+    const destination = tx.backupDestinations.get(state.destinationId);
+    const unusable = destination === undefined ? noDestinationText(state.destinationName) : whyLocked(destination);
+    if (unusable !== undefined) return fail(unusable);
+    if (volume === "") return null;
+    const source = sourceOf(tx, state);
+    if (source.kind !== "ready") {
+      const givesUpAtMs = state.startedAtMs + STALL_MS;
+      return source.kind === "waiting" && now < givesUpAtMs ? givesUpAtMs : fail(source.reason);
+    }
+    const { nodeId } = source.copy;
+    const onNode = [...jobs].filter((job) => job.nodeId === nodeId);
+    if (jobs.size >= JOBS_MAX || onNode.length >= JOBS_PER_NODE_MAX || onNode.some((job) => job.volume === volume))
+      return null;
+    const value = BackupWork.create({ destinationId: state.destinationId, stack: (manual ?? state).stack });
+    jobs.add(createJob(tx, { id: this.#newId(), ownerId: id, volume, nodeId, work: { $case: "backup", value } }));
+    return now;
+  }
+}
+
+function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null {
+  const attemptAtMs = nextAttemptAtMs(state);
+  if (attemptAtMs === undefined) {
+    const expiresAtMs = Math.max(state.succeededAtMs, state.failedAtMs) + UNSCHEDULED_MS;
+    if (now < expiresAtMs) return expiresAtMs;
+    tx.backupStates.remove(state.id);
+    return null;
+  }
+  if (now < attemptAtMs) return attemptAtMs;
+  // Until the restored state is applied, it may be wrong about where the data is.
+  if (restoreHoldOf(tx) !== undefined) return null;
+  // The state then records the volumes' homes and backups as of the same run.
+  const isEarly = state.volume === "" && now < attemptAtMs + STATE_WAIT_MS;
+  if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other)))
+    return attemptAtMs + STATE_WAIT_MS;
+  tx.backupStates.update(started(state, now));
+  return now;
+}
+
+/** Whether a move or a restore took the volume from under the job. The backup is then repeated, and has not failed. */
+function hasLeft(tx: ReadTx, state: NormalizedBackupState, { nodeId }: NormalizedVolumeJob): boolean {
+  const source = sourceOf(tx, state);
+  return source.kind === "waiting" || (source.kind === "ready" && source.copy.nodeId !== nodeId);
+}
+
+/** Volumes come before the cluster's state, and a backup that a user waits for before the oldest scheduled one. */
+function inTurn(a: NormalizedBackupState, b: NormalizedBackupState): number {
+  return (
+    Number(a.volume === "") - Number(b.volume === "") ||
+    Number(a.manual === undefined) - Number(b.manual === undefined) ||
+    a.startedAtMs - b.startedAtMs
+  );
+}
+
+function mayChangeSchedules(event: StoreEvent): boolean {
+  if (event.kind === "service") return (event.object.spec.backups ?? event.old?.spec.backups) !== undefined;
+  if (event.kind === "backupState") return event.action === "create";
+  if (event.kind !== "volume") return event.kind === "backupDestination";
+  return event.action === "update"
+    ? !equalValues(event.object.homeOf, event.old?.homeOf)
+    : event.object.homeOf.length > 0;
+}

@@ -1,0 +1,74 @@
+// The rules of a volume restore that hold both when it starts and when it is committed.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
+import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { hostOf } from "../copies.ts";
+import { removeJobsOf } from "../jobs.ts";
+import { liveTasksOn } from "./users.ts";
+
+export function isRestoring({ phase }: VolumeRestore): boolean {
+  return phase < Phase.COMPLETE;
+}
+
+export function activeRestoreOf(tx: ReadTx, name: string): NormalizedVolumeRestore | undefined {
+  return tx.volumeRestores.byVolume(name).find(isRestoring);
+}
+
+/** Says why no task with these volumes may start now. After the commit, the pending activation holds it back. */
+export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
+  if (tx.volumeRestores.count() === 0) return undefined;
+  const restore = task.spec.container.mounts
+    .filter((mount) => storageKindOf(mount) === "local")
+    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
+    .find(({ phase }) => phase === Phase.DOWNLOADING);
+  return restore && `it is waiting for the restore of volume ${restore.volume} on ${restore.hostname}`;
+}
+
+/** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not committed. */
+export function endRestore(
+  tx: WriteTx,
+  restore: NormalizedVolumeRestore,
+  { error, now }: { readonly error: string; readonly now: UnixMs },
+): void {
+  removeJobsOf(tx, restore.id);
+  tx.volumeRestores.update({ ...restore, phase: error === "" ? Phase.COMPLETE : Phase.FAILED, phaseAtMs: now, error });
+}
+
+/** Says why the restored copy must not take the place of the volume's copies. Undefined if it may. */
+export function whyNotReplaceable(
+  tx: ReadTx,
+  { nodeId, overwrite, services, volume }: Pick<VolumeRestore, "nodeId" | "overwrite" | "services" | "volume">,
+): string | undefined {
+  const replaced = tx.volumes
+    .byName(volume)
+    .filter((copy) => copy.nodeId === nodeId || copy.homeOf.some((name) => services.includes(name)));
+  const shared = replaced.find((copy) => copy.shared);
+  if (shared !== undefined)
+    return `volume ${volume} on ${hostOf(tx, shared)} is shared storage: restore the backup to another volume with --as`;
+  const [task] = [...new Set([nodeId, ...replaced.map((copy) => copy.nodeId)])]
+    // The tasks of a node that is down cannot be stopped. With --overwrite, they lose their copy as in a failover.
+    .filter((id) => isReady(tx, id))
+    .flatMap((id) => liveTasksOn(tx, { name: volume, nodeId: id }));
+  if (task !== undefined)
+    return `task ${taskName(task)} uses volume ${volume}: stop it with "tsswarm service scale ${task.serviceName}=0", or restore to another volume with --as`;
+  const kept = overwrite ? undefined : replaced.find((copy) => mayHaveData(tx, copy));
+  if (kept === undefined) return undefined;
+  const host = hostOf(tx, kept);
+  return isReady(tx, kept.nodeId)
+    ? `volume ${volume} has data on ${host}: add --overwrite to replace it, or restore to another volume with --as`
+    : `volume ${volume} is on ${host}, which is down and may have newer data than the backup: bring ${host} back, remove it with "tsswarm node rm ${host}" if it is lost, or add --overwrite`;
+}
+
+function mayHaveData(tx: ReadTx, { hasData, missing, nodeId }: NormalizedVolumeCopy): boolean {
+  return hasData && !missing && tx.nodes.get(nodeId) !== undefined;
+}
+
+export function isReady(tx: ReadTx, nodeId: string): boolean {
+  return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.READY;
+}

@@ -1,0 +1,65 @@
+// Decides which node backs up a volume, or why none can.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import type { BackupState } from "../../../proto/gen/backups.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { hostOf, isHome } from "../copies.ts";
+import { whyBlocked } from "../epochs/blocked.ts";
+import { operationOn } from "../epochs/busy.ts";
+import { whyUnsupported } from "../jobs.ts";
+
+export type BackupSource =
+  | { readonly kind: "ready"; readonly copy: NormalizedVolumeCopy }
+  | { readonly kind: "waiting" | "impossible"; readonly reason: string };
+
+const NODES_NAMED_MAX = 5;
+
+/** The homes of a volume or, if it has none, the copies that could become one. */
+export function currentCopies(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
+  const copies = tx.volumes.byName(name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  if (copies.some(isHome)) return copies.filter(isHome);
+  const usable = copies.filter((copy) => !copy.stale && diskStateOf(copy) === VolumeDisk_State.ACTIVE);
+  return usable.some(({ hasData }) => hasData) ? usable.filter(({ hasData }) => hasData) : usable;
+}
+
+export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "services" | "volume">): BackupSource {
+  const { manual, services, volume } = state;
+  const busy = operationOn(tx, volume)?.message;
+  if (busy !== undefined) return { kind: "waiting", reason: busy };
+  const nodeId = manual?.nodeId ?? "";
+  const all = nodeId === "" ? currentCopies(tx, volume) : tx.volumes.byName(volume).filter((c) => c.nodeId === nodeId);
+  const own = all.filter(({ homeOf }) => homeOf.some((name) => services.includes(name)));
+  const [copy, ...others] = own.length > 0 ? own : all;
+  const impossible = (reason: string): BackupSource => ({ kind: "impossible", reason });
+  if (copy === undefined)
+    return impossible(
+      `${nodeId === "" ? "no node has" : "that node does not have"} volume ${volume}: "tsswarm volume ls --cluster" lists the volumes`,
+    );
+  if (others.length > 0) {
+    const hosts = shortList([copy, ...others].map((each) => hostOf(tx, each)).sort(), NODES_NAMED_MAX);
+    return impossible(
+      `${hosts} each have their own volume ${volume}: give them different names, or back up one by hand with --node`,
+    );
+  }
+  const trouble = troubleOf(tx, copy);
+  if (trouble !== undefined) return impossible(trouble);
+  return tx.nodes.get(copy.nodeId)?.status.state === NodeStatus_State.READY
+    ? { kind: "ready", copy }
+    : { kind: "waiting", reason: `node ${hostOf(tx, copy)} has not reported yet` };
+}
+
+function troubleOf(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
+  const node = tx.nodes.get(copy.nodeId);
+  const host = hostOf(tx, copy);
+  const restore = `restore it with "tsswarm volume restore ${copy.name}"`;
+  if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster: ${restore}`;
+  if (node.status.state === NodeStatus_State.DOWN)
+    return `volume ${copy.name} is on ${host}, which is down: bring ${host} back`;
+  if (copy.missing) return `volume ${copy.name} is missing on ${host}: ${restore}`;
+  if (copy.shared) return `volume ${copy.name} on ${host} is shared storage: back it up where it is stored`;
+  return whyBlocked(tx, copy) ?? whyUnsupported(node, "restic");
+}

@@ -1,0 +1,51 @@
+// Finds the services and tasks that use a volume with a given name.
+
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
+import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { ANY_SLOT, joiningSlot } from "../names.ts";
+import { homedMounts, nextTaskOf } from "../uses.ts";
+
+export interface VolumeOwner {
+  readonly service: NormalizedService;
+  readonly mount: Mount;
+  readonly slot: number;
+}
+
+/** The slot for which the mount names this volume, or 1 if it does for all. */
+export function slotOfVolume(service: NormalizedService, mount: Mount, name: string): number | undefined {
+  const parts = mountSourceForSlot(mount, nextTaskOf(service, Number(ANY_SLOT))).split(ANY_SLOT);
+  if (parts.length > 1) return joiningSlot(name, parts);
+  return parts[0] === name ? 1 : undefined;
+}
+
+/** The services that need a home for the volume, by name. */
+export function ownersOf(tx: ReadTx, name: string): readonly VolumeOwner[] {
+  return tx.services
+    .all()
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap((service) =>
+      homedMounts(service).flatMap((mount) => {
+        const slot = slotOfVolume(service, mount, name);
+        return slot === undefined ? [] : [{ service, mount, slot }];
+      }),
+    )
+    .sort((a, b) => a.service.spec.name.localeCompare(b.service.spec.name));
+}
+
+/** The tasks that have, or are about to have, a container on this copy. */
+export function liveTasksOn(
+  tx: ReadTx,
+  { name, nodeId }: { readonly name: string; readonly nodeId: string },
+): readonly NormalizedTask[] {
+  return tx.tasks
+    .byNode(nodeId)
+    .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state))
+    .filter((task) =>
+      task.spec.container.mounts.some(
+        (mount) => mount.type === Mount_Type.VOLUME && mountSourceForSlot(mount, task) === name,
+      ),
+    );
+}
