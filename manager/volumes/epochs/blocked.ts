@@ -62,6 +62,6 @@ function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {
 }
 
 /** Why the latest attempt to activate the copy failed, or empty. */
-function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+export function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
   return epochJobsOf(tx, copy).find(({ work }) => work?.$case === "activate")?.status.error ?? "";
 }
