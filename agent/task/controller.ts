@@ -32,6 +32,7 @@ import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../cont
 import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { capsuleOf, runningCapsule } from "./capsule.ts";
 import { taskContainerSource } from "./engine-view.ts";
@@ -153,7 +154,7 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
     }
     const image = await this.#image(report, signal);
-    if (usesBlockDevice(this.#deps, this.#task)) this.#readyImage = image;
+    if (isPlaceholder(this.#task) || usesBlockDevice(this.#deps, this.#task)) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
       await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;

@@ -45,6 +45,7 @@ import { failoverVolume } from "./volumes/failover/failover.ts";
 import { failoverProgress } from "./volumes/failover/progress.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
+import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
@@ -117,6 +118,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
     failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
     getFailover: asHandler((request) => failoverProgress(store.view(), request)),
+    moveVolume: (request, { signal }) => moveVolume(deps, request, signal),
+    cancelVolumeMove: (request) => store.update((tx) => cancelVolumeMove(tx, request)),
 
     ...backupHandlers(deps),
 

@@ -26,6 +26,7 @@ import { GlobalPass } from "../orchestrator/global.ts";
 import { HandoverPass } from "../orchestrator/handover.ts";
 import { hidingKeptTasks } from "../orchestrator/restore/hide-kept.ts";
 import { JobPass } from "../orchestrator/jobs/jobs.ts";
+import { MoveTasksPass } from "../orchestrator/move-tasks.ts";
 import { PruneJoinTokensPass } from "../orchestrator/prune-join-tokens.ts";
 import { PrunePass } from "../orchestrator/prune-nodes.ts";
 import { ReapPass } from "../orchestrator/reap.ts";
@@ -47,6 +48,7 @@ import { BackupPass } from "../volumes/backups/backup-pass.ts";
 import { VolumeRestorePass } from "../volumes/backups/restore-pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
+import { MovePass } from "../volumes/moves/pass.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -80,6 +82,9 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
       (tx, rollback) => whyNoRollback(deps, tx, rollback),
       deps.canaries ?? new CanaryObserver(),
     ),
+    // Before the restart pass, which must not see a placeholder whose task has exited.
+    new MovePass(newTaskId),
+    new MoveTasksPass(newTaskId),
     new RestartPass(newTaskId, draw),
     new SucceedPass(),
     new EnforcePass(newTaskId),

@@ -10,6 +10,7 @@ import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { isServing } from "../../proto/model/task/state.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -45,6 +46,7 @@ export class DrainPass implements Pass {
     else if (event.kind === "task") {
       this.#dirtyTasks.add(event.object.id);
       this.#retry(event.object.serviceId);
+      if (event.action === "remove" && isPlaceholder(event.object)) this.#dirtyTasks.add(event.object.replaces);
     }
   }
 

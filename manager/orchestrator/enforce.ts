@@ -14,6 +14,7 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
@@ -52,6 +53,8 @@ export class EnforcePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
+    if (event.kind === "task" && event.action === "remove" && isPlaceholder(event.object))
+      this.#dirtyTasks.add(event.object.replaces);
     // A new object has no tasks yet, and a new leader receives a create event for every task anyway.
     if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "service" && event.action !== "create") this.#dirtyServices.add(event.object.id);

@@ -8,6 +8,7 @@ import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -67,6 +68,7 @@ export class HandoverPass implements Pass {
     const { current: standby, outgoing } = slotOf(tx, key) ?? {};
     const service = standby === undefined ? undefined : tx.services.get(standby.serviceId);
     if (standby === undefined || outgoing === undefined || service === undefined || service.pendingDelete) return 1;
+    if (isPlaceholder(standby)) return 1;
     const due = delayedUntil(standby, run.now);
     this.#open.set(key, due > run.now ? due : null);
     const writer = earlierWriters(tx, service, standby).find(({ task }) => task.id === outgoing.id);

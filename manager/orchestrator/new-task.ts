@@ -9,6 +9,7 @@ import { type NormalizedService, type NormalizedTask, normalizeTask } from "../.
 import { usesStandby } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { staticNetworks, stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
@@ -78,6 +79,7 @@ export function newTask(
 
 /** Whether another task must exit before this one may start, however long that takes. */
 export function mustWait(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  if (isPlaceholder(task)) return true;
   return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 

@@ -7,6 +7,7 @@ import type { NormalizedService, NormalizedTask } from "../../proto/model/object
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
 import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -90,7 +91,7 @@ export class RestartPass implements Pass {
     this.#blocked.delete(key);
     if (slot === undefined || service === undefined || service.pendingDelete) return 1;
     const { current } = slot;
-    if (!wantsToRun(current.desiredState)) return 1;
+    if (!wantsToRun(current.desiredState) || isPlaceholder(current)) return 1;
     // An orphaned task did not exit on its own. The enforce pass replaces it regardless of the policy.
     if (isTerminal(current.status.state) && current.status.state !== TaskState.ORPHANED) {
       const boot = awaitsBootUntil(tx, current, service);

@@ -39,13 +39,15 @@ export interface Filter {
 export interface PlacementRequest {
   readonly task: NormalizedTask;
   readonly placement: Placement;
+  /** A node that takes the task even while drained or paused, because a failed volume move stopped it there. */
+  readonly returnsTo?: string | undefined;
 }
 
 /** A group of equivalent tasks can share the filters. */
-export function filtersFor({ task, placement }: PlacementRequest): readonly Filter[] {
+export function filtersFor({ task, placement, returnsTo }: PlacementRequest): readonly Filter[] {
   const filters = [
     ownNode(task),
-    available(),
+    available(returnsTo),
     formatLevelFilter(Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level)),
     constrained(placement.constraints.map(parseConstraint)),
     platforms(placement.platforms),
@@ -88,11 +90,14 @@ function ownNode({ slot, nodeId }: NormalizedTask): Filter | undefined {
   };
 }
 
-function available(): Filter {
+function available(returnsTo: string | undefined): Filter {
+  const takesBack = (node: NormalizedNode): boolean =>
+    node.status.state === NodeStatus_State.READY && !node.description.shuttingDown && !isForceDrained(node);
+  const accepts = ({ node }: NodeLoad): boolean => (node.id === returnsTo ? takesBack(node) : isAvailable(node));
   return {
-    accepts: ({ node }) => isAvailable(node),
+    accepts,
     reason: (count) => `${nodes(count)} not available for new tasks`,
-    refusals: ({ node }) => (isAvailable(node) ? [] : [rejectedByState(node)]),
+    refusals: (load) => (accepts(load) ? [] : [rejectedByState(load.node)]),
   };
 }
 

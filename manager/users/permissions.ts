@@ -43,6 +43,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   restoreVolume: "deploy",
   cancelVolumeRestore: "deploy",
   watchBackup: "deploy",
+  moveVolume: "admin",
+  cancelVolumeMove: "admin",
   createNetwork: "deploy",
   listNetworks: "view",
   getNetwork: "view",

@@ -10,6 +10,7 @@ import type {
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, withHome } from "./copies.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
@@ -30,7 +31,7 @@ interface Placed {
 
 export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: NormalizedNode): VolumeAssignment {
   const service = tx.services.get(task.serviceId);
-  const uses = service === undefined ? [] : usesOf(service, task);
+  const uses = service === undefined || isPlaceholder(task) ? [] : usesOf(service, task);
   if (service === undefined || uses.length === 0 || !tx.allows(VOLUME_HOMES)) return { volumes: undefined, copies: [] };
   const placed = { service, task, node };
   const here = (use: VolumeUse): NormalizedVolumeCopy => copyOn(tx, node, use.name);

@@ -6,6 +6,7 @@ import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { isPausing, isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type Filter, acceptsAll } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { LoadBook } from "../placement/load-book.ts";
@@ -14,7 +15,8 @@ import type { ReadTx } from "../store/tx.ts";
 import { awaitedRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
-import { cannotTake, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
+import { cannotTake, nodesOf, obstacleFor, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
@@ -40,6 +42,11 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   const { tx, task } = requested;
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
+  const move = moveAwaitedBy(tx, service, task);
+  if (isPlaceholder(task)) return only(({ node }) => node.id === move?.targetNodeId);
+  // Until the move stops the tasks, they may still start on the source.
+  if (move !== undefined && (isPausing(move) || obstacleFor(tx, service, task) !== undefined))
+    return nowhere(waitingForMove(move));
   // A task with desired state READY can be prepared meanwhile. One with RUNNING would start as soon as it has a node.
   const writer = earlierWriters(tx, service, task).find(
     ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,

@@ -2,6 +2,7 @@
 // policy `wait` before the task could start without its data.
 
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
 import { obstacleFor, waitsForVolumes } from "./obstacle.ts";
@@ -9,6 +10,7 @@ import { requirementsOf, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
 export function isMisplaced(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  if (isPlaceholder(task)) return false;
   if (task.volumes?.movesHome === true) return !hasStarted(task) && waitsForVolumes(tx, service);
   const isWrong = usesOf(service, task).some(({ isOwner, name }) => {
     const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));

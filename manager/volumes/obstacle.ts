@@ -19,15 +19,23 @@ import { NodeLoad } from "../placement/node-load.ts";
 import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { hostOf } from "./copies.ts";
+import { drainFailureOf, followsMove } from "./moves/holds.ts";
 import { hasReplicas } from "./replicas/desired.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";
 
 const NODES_NAMED_MAX = 5;
 
-/** Whether the effective policy is `wait`. It always is for a volume with replicas, which has a failover instead. */
+/**
+ * Whether the effective policy is `wait`. It always is for a volume with replicas, which has a failover instead, and
+ * for one that is moving.
+ */
 export function waitsForVolumes(tx: ReadTx, service: NormalizedService): boolean {
-  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" || hasReplicas(tx, service);
+  return (
+    volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" ||
+    hasReplicas(tx, service) ||
+    followsMove(tx, service)
+  );
 }
 
 /** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
@@ -66,23 +74,26 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
   const forget = `start on an empty volume with "tsswarm volume forget ${copy.name}"`;
-  const leave = hasReplicas(tx, service)
-    ? `move it with "tsswarm volume move ${copy.name} NODE"`
-    : `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  const move = `move it with "tsswarm volume move ${copy.name} NODE"`;
+  const leave = `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
   const use = hasReplicas(tx, service)
     ? `promote a replica with "tsswarm volume failover ${copy.name}"`
     : `choose another copy with ${useCommand(copy.name)}`;
+  const others = hasReplicas(tx, service) ? `or ${use}` : `${use}, or ${leave}`;
   const where = `volume ${copy.name} is on ${host}`;
   if (node === undefined) return `${where}, which was removed from the cluster: ${use}, or ${forget}`;
   if (node.status.state === NodeStatus_State.DOWN)
     return `${where}, which is down: bring ${host} back, ${use}, or ${forget}`;
   if (copy.missing) return `volume ${copy.name} is missing on ${host}: restore it there, ${use}, or ${forget}`;
   if (node.spec.availability !== NodeSpec_Availability.ACTIVE) {
-    const word = node.spec.availability === NodeSpec_Availability.DRAIN ? "drained" : "paused";
-    return `${where}, which is ${word}: run "tsswarm node update --availability active ${host}", ${use}, or ${leave}`;
+    const failure = drainFailureOf(tx, node, copy.name);
+    if (failure !== undefined) return `${where}, which is drained, and could not be moved: ${failure}`;
+    const isDrained = node.spec.availability === NodeSpec_Availability.DRAIN;
+    const byDrain = `move it with "tsswarm node drain --move-volumes ${host}"`;
+    return `${where}, which is ${isDrained ? "drained" : "paused"}: run "tsswarm node update --availability active ${host}", ${isDrained ? byDrain : move}, ${others}`;
   }
   if (!meetsPlacement(node, service.spec.task.placement))
-    return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${use}, or ${leave}`;
+    return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${move}, ${others}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
   const rejection = rejectionWhenEmpty(node, service);
   return rejection === undefined ? undefined : `${where}, ${cannotTake(rejection)}`;

@@ -6,6 +6,7 @@ import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
+import { resumingNodeOf } from "./moves/holds.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
@@ -57,7 +58,10 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   );
   const binding = use.isOwner ? homes : homes.filter((home) => isHomeInUse(tx, home));
   if (binding.length > 0 && !isApart) return [amongHomes(tx, use, binding)];
-  if (!use.isOwner) return [];
+  if (!use.isOwner) {
+    const followed = all.filter(({ nodeId }) => nodeId === resumingNodeOf(tx, service, use.name));
+    return followed.length === 0 ? [] : [anyOf(use, followed)];
+  }
   const shared = allowed.filter((copy) => copy.shared);
   if (shared.length > 0) return [anyOf(use, shared)];
   const found = allowed.filter(({ hasData, stale }) => hasData && !stale);

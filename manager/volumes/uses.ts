@@ -44,7 +44,7 @@ export function homedMounts({ spec }: NormalizedService): readonly Mount[] {
 }
 
 /** Global services, and replicas that share a volume name, have one directory per node and can run anywhere. */
-function affectsPlacement(spec: NormalizedServiceSpec, mount: Mount): boolean {
+export function affectsPlacement(spec: NormalizedServiceSpec, mount: Mount): boolean {
   if (isGlobal(spec) || storageKindOf(mount) !== "local" || isPerNode(mount)) return false;
   return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount);
 }

@@ -101,5 +101,5 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))
     return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
-  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: move the data with "tsswarm node drain --move-volumes ${host}", stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
 }

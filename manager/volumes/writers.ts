@@ -19,6 +19,7 @@ import { singleWriterMounts } from "../../proto/model/volume/sharing.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
@@ -82,7 +83,9 @@ function isAwaitedHost(tx: ReadTx, service: NormalizedService, node: NormalizedN
 }
 
 /** A task with desired state READY has never been allowed to start. */
-function mayRun({ desiredState, status }: NormalizedTask): boolean {
+function mayRun(task: NormalizedTask): boolean {
+  const { desiredState, status } = task;
+  if (isPlaceholder(task)) return false;
   return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
 }
 

@@ -1,9 +1,13 @@
 // `tsswarm node drain`: takes nodes out of service, or prints a plan for doing so.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
 import { type Context, print, warn } from "../context.ts";
 import { printPlan } from "../service/plan.ts";
+import { movePlanText } from "../volume/move-text.ts";
+import { untilDrainMoved } from "../volume/move-wait.ts";
 import { changeNode } from "./change.ts";
 import { untilRoutersDrained } from "./drain-routers.ts";
 import { untilDrained } from "./drain-wait.ts";
@@ -11,27 +15,34 @@ import { nodeRef } from "./ref.ts";
 
 export interface DrainOptions {
   readonly force?: boolean;
+  readonly moveVolumes?: boolean;
   readonly plan?: boolean;
   readonly wait?: boolean;
 }
 
 export async function drainNodes(context: Context, refs: readonly string[], options: DrainOptions): Promise<void> {
-  const { force = false, plan = false, wait = false } = options;
+  const { force = false, moveVolumes = false, plan = false, wait = false } = options;
   if (plan && wait) throw new SwarmError("InvalidArgument", "--plan and --wait cannot be used together");
-  if (plan) return showPlan(context, refs, { force });
+  if (plan) return showPlan(context, refs, { force, moveVolumes });
   const names = new Map<string, string>();
+  let movesVolumes = moveVolumes;
   for (const ref of refs) {
-    const warnings = await drainWarnings(context, ref, { force });
+    const { warnings } = moveVolumes
+      ? await planOf(context, [ref], { force, moveVolumes, warningsOnly: true })
+      : { warnings: await drainWarnings(context, ref, { force }) };
     const { node } = await changeNode(context, ref, () => ({
       availability: NodeSpec_Availability.DRAIN,
       drainForce: force,
+      drainMovesVolumes: moveVolumes || undefined,
     }));
     for (const warning of warnings) warn(context, warning);
+    movesVolumes ||= drainMovesVolumes(node);
     names.set(node.id, ref);
     print(context, ref);
   }
   if (!wait) return;
   try {
+    if (movesVolumes) await untilDrainMoved(context, names);
     await untilDrained(context, names, { force });
     await untilRoutersDrained(context, names);
   } catch (error) {
@@ -57,15 +68,26 @@ export async function drainWarnings(
   }
 }
 
+async function planOf(
+  context: Context,
+  refs: readonly string[],
+  options: Omit<PlanDrainRequest, "refs">,
+): Promise<PlanServiceResponse> {
+  const control = await context.control();
+  const named = await Promise.all(refs.map((ref) => nodeRef(context, ref)));
+  const plan = await control.planDrain({ ...options, refs: named }, { signal: context.signal });
+  // An older leader would drain the node and leave its volumes behind.
+  if (options.moveVolumes === true && plan.moves === undefined)
+    throw new SwarmError("FailedPrecondition", "the leader is too old for --move-volumes: upgrade the managers");
+  return plan;
+}
+
 async function showPlan(
   context: Context,
   refs: readonly string[],
-  { force }: { readonly force: boolean },
+  { force, moveVolumes }: { readonly force: boolean; readonly moveVolumes: boolean },
 ): Promise<void> {
-  const control = await context.control();
-  const named = await Promise.all(refs.map((ref) => nodeRef(context, ref)));
-  await printPlan(
-    context,
-    await control.planDrain({ refs: named, force, warningsOnly: false }, { signal: context.signal }),
-  );
+  const plan = await planOf(context, refs, { force, warningsOnly: false, ...(moveVolumes && { moveVolumes }) });
+  if (plan.moves !== undefined && plan.moves.volumes.length > 0) print(context, movePlanText(plan.moves));
+  await printPlan(context, plan);
 }

@@ -94,6 +94,7 @@ export function addNode(command: Command, context: Context): void {
     .description("Move tasks off one or more nodes, keeping them running until they are replaced")
     .argument("<node...>")
     .option("--force", "Stop the tasks immediately, as Docker does")
+    .option("--move-volumes", "Copy the tasks' volumes to other nodes, so that tasks with data can move too")
     .option("--plan", "Show what would happen to each task without changing anything")
     .option("--wait", "Wait until the tasks run on other nodes, and fail if any cannot")
     .action((refs: readonly string[], options: Parameters<typeof drainNodes>[2]) => drainNodes(context, refs, options));

@@ -35,6 +35,8 @@ export async function updateNode(
       role: role ?? spec.role,
       // Setting the availability clears an earlier forced drain.
       drainForce: availability === undefined && spec.drainForce,
+      // The leader keeps it while the drain lasts. Sending it would retry failed moves.
+      drainMovesVolumes: undefined,
     };
   });
   for (const warning of warnings) warn(context, warning);

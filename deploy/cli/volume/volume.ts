@@ -16,6 +16,7 @@ import { forEachRef } from "../refs.ts";
 import { addBackupCommands } from "./backups/commands.ts";
 import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
+import { addMoveCommand } from "./move.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 
 const COLUMNS: Columns = [
@@ -117,6 +118,7 @@ export function addVolume(command: Command, context: Context): void {
   addHomeCommands(command, context);
   addFailover(command, context);
   addBackupCommands(command, context);
+  addMoveCommand(command, context);
 }
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {

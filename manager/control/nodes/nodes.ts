@@ -1,6 +1,7 @@
 // Lists, updates and removes nodes. A role change is only recorded here, and role-manager.ts carries it out.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
 import type {
   ListNodesResponse,
   ListRequest,
@@ -10,11 +11,14 @@ import type {
 } from "../../../proto/gen/control.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { NodeRole } from "../../../proto/gen/specs.ts";
+import { NodeRole, type NodeSpec } from "../../../proto/gen/specs.ts";
+import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { restartDrainMoves } from "../../volumes/moves/start.ts";
 import { type MemberInfo, demotionProblem, withManagerStatus } from "./members.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -101,7 +105,10 @@ export function isNodeNamed({ description, spec }: NormalizedNode, name: string)
 }
 
 /** Throws OutOfSequence for a stale version and FailedPrecondition for a demotion that would lose the quorum. */
-export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Promise<Node> {
+export async function updateNode(
+  deps: NodeDeps & { readonly random: Random },
+  request: UpdateNodeRequest,
+): Promise<Node> {
   const { store, members } = deps;
   const { spec } = request;
   if (spec === undefined) throw fieldError("spec", "a node update needs a complete spec");
@@ -114,9 +121,20 @@ export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Pr
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
       if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
     }
-    tx.nodes.update({ ...node, spec });
+    const next = { ...node, spec: withDrainSetting(spec, node.spec) };
+    tx.nodes.update(next);
+    if (spec.drainMovesVolumes === true && drainMovesVolumes(next))
+      restartDrainMoves(tx, next, () => newId(deps.random));
   });
   return getNode(deps, id);
+}
+
+/** Older clients and Docker's omit `drain_moves_volumes`, which lasts until the drain ends. */
+function withDrainSetting(spec: NodeSpec, before: NodeSpec): NodeSpec {
+  const isOn = drainMovesVolumes({
+    spec: { ...spec, drainMovesVolumes: spec.drainMovesVolumes ?? before.drainMovesVolumes },
+  });
+  return { ...spec, drainMovesVolumes: isOn ? true : undefined };
 }
 
 /** Fails for a Raft member and, without `force`, for a node that is not down. */

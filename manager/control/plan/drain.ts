@@ -10,13 +10,15 @@ import { slotKey } from "../../store/slot-name.ts";
 import type { Store } from "../../store/store.ts";
 import { drainWarnings } from "../../volumes/warnings.ts";
 import { findNode } from "../nodes/nodes.ts";
+import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
+import { planDrainMoves, plannedVolumes, withMoves } from "./moves.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "../validate/fields.ts";
 
 const NODES_MAX = 100;
 const WARNINGS_MAX = 200;
 
-export interface PlanDrainDeps {
+export interface PlanDrainDeps extends NodeQueryDeps {
   readonly store: Store;
   /** Simulates storing these nodes, and returns the resulting desired tasks of the services on them. */
   readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
@@ -24,19 +26,22 @@ export interface PlanDrainDeps {
 
 /** Throws NotFound for an unknown node. */
 export async function planDrain(
-  { playOutDrain, store }: PlanDrainDeps,
-  { force, refs, warningsOnly }: PlanDrainRequest,
+  deps: PlanDrainDeps,
+  { force, moveVolumes = false, refs, warningsOnly }: PlanDrainRequest,
   { signal }: CallContext,
 ): Promise<PlanServiceResponse> {
+  const { playOutDrain, store } = deps;
   checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: NODES_MAX });
   const view = store.view();
   const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
   const drained = nodes.map((node) => ({
     ...node,
-    spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force },
+    // The simulation cannot copy volumes.
+    spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force, drainMovesVolumes: undefined },
   }));
-  const warnings = drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
-  if (warningsOnly || playOutDrain === undefined) return { differences: [], tasks: [], warnings };
+  const warnings = moveVolumes ? [] : drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
+  if (warningsOnly || playOutDrain === undefined)
+    return { differences: [], tasks: [], warnings, ...(moveVolumes && { moves: { volumes: [] } }) };
   const present = nodes
     .flatMap(({ id }) => view.tasks.byNode(id))
     .filter(
@@ -45,9 +50,11 @@ export async function planDrain(
     );
   const slots = new Set(present.map(slotKey));
   const future = (await playOutDrain(drained, signal)).filter((task) => slots.has(slotKey(task)));
-  return {
-    differences: nodes.map((node) => `~ node ${nodeName(node)}: drain${force ? " --force" : ""}`),
-    tasks: plannedTasks({ present, future }, () => true),
-    warnings,
-  };
+  const flags = `${force ? " --force" : ""}${moveVolumes ? " --move-volumes" : ""}`;
+  const differences = nodes.map((node) => `~ node ${nodeName(node)}: drain${flags}`);
+  const tasks = plannedTasks({ present, future }, () => true);
+  if (!moveVolumes) return { differences, tasks, warnings };
+  const moves = planDrainMoves(view, nodes, deps.clock.now());
+  const volumes = await plannedVolumes(deps, moves, signal);
+  return { differences, tasks: withMoves(tasks, { moves, force }), warnings, moves: { volumes } };
 }

@@ -10,8 +10,10 @@ import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { APPLY_COMMAND } from "../../../proto/model/restore.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { predecessorOf } from "../../placement/standby.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { moveAwaitedBy, waitingForMove } from "../../volumes/moves/tasks.ts";
 import { earlierWriters, waitingFor } from "../../volumes/writers.ts";
 
 export function reasonFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
@@ -43,6 +45,8 @@ function waitsFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   if (task.notBeforeMs > now)
     return `it is waiting for its restart delay: ${printDuration(task.notBeforeMs - now)} left`;
   const service = view.services.get(task.serviceId);
+  const move = service === undefined || !isPlaceholder(task) ? undefined : moveAwaitedBy(view, service, task);
+  if (move !== undefined) return `${waitingForMove(move)}; it only fetches the image and reserves resources there`;
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
   if (writer !== undefined) return waitingFor(view, writer);
   const predecessor = predecessorOf(view, task);

@@ -14,6 +14,7 @@ import { isAvailable } from "../../placement/filters.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { isPausedByMove } from "../../volumes/moves/holds.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";
@@ -54,6 +55,8 @@ export class UpdatePass implements Pass {
   /** IDs of services that had a task deleted. Deleting one that never ran may be the update's last event. */
   readonly #lostTask = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
+  /** IDs of services whose tasks a volume move has stopped. */
+  readonly #paused = new Set<string>();
   /** When to recheck each waiting service, keyed by service ID. */
   readonly #wakes = new Map<string, UnixMs>();
 
@@ -71,6 +74,10 @@ export class UpdatePass implements Pass {
     else if (event.kind === "task") this.#dirtyTasks.add(event.object.id);
     else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
+    else if (event.kind === "volumeMove") {
+      for (const id of this.#paused) this.#dirty.add(id);
+      this.#paused.clear();
+    }
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -99,6 +106,10 @@ export class UpdatePass implements Pass {
     if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus))
       this.#canaries.forget(id);
     if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
+    if (isPausedByMove(tx, service)) {
+      this.#paused.add(id);
+      return 0;
+    }
     const slots = currentSlots(tx, service, run.limit);
     if (slots === undefined) return "full";
     if (isPaused(service.updateStatus)) return slots.length;

@@ -18,9 +18,10 @@ import { progressText } from "./text.ts";
 export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
   [
     ...(["id", "volumes", "services", "sourceNodeId", "sourceHostname", "targetNodeId", "targetHostname"] as const),
-    ...(["phase", "phaseAtMs"] as const),
+    ...(["phase", "phaseAtMs", "drain", "triedNodeIds", "startedAtMs", "stoppedAtMs", "committed"] as const),
+    ...(["epochs", "jobIds", "rounds", "retries"] as const),
   ],
-  { meta, error: progressText },
+  { meta, error: progressText, waiting: progressText },
 );
 
 export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(

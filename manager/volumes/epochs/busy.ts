@@ -18,7 +18,12 @@ export function operationOn(tx: ReadTx, name: string): VolumeOperation | undefin
   const move = tx.volumeMoves
     .all()
     .find(({ phase, volumes }) => phase < VolumeMove_Phase.STARTING && volumes.includes(name));
-  if (move !== undefined) return { kind: "move", message: `volume ${name} is being moved to ${move.targetHostname}` };
+  if (move !== undefined)
+    return { kind: "move", message: `volume ${name} is being moved to ${move.targetHostname || "another node"}` };
+  return restoreOrActivationOn(tx, name);
+}
+
+export function restoreOrActivationOn(tx: ReadTx, name: string): VolumeOperation | undefined {
   const isRestoring = tx.volumeJobs
     .byVolume(name)
     .some(({ status, work }) => work?.$case === "restore" && status.state !== VolumeJobStatus_State.FAILED);

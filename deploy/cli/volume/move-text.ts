@@ -1,0 +1,61 @@
+// Formats the plan, the progress and the failure of volume moves. Pure.
+
+import { printDecimalBytes } from "../../../proto/base/units.ts";
+import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import { type VolumeMove, type VolumeMovePlan, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
+import { hasFailed } from "../../../proto/model/volume/jobs.ts";
+import { volumesText } from "../../../proto/model/volume/move.ts";
+import { table } from "../format/table.ts";
+
+const PHASES: Readonly<Record<VolumeMove_Phase, string>> = {
+  [VolumeMove_Phase.PREPARING]: "preparing",
+  [VolumeMove_Phase.COPYING]: "copying",
+  [VolumeMove_Phase.STOPPING]: "stopping tasks",
+  [VolumeMove_Phase.FINISHING]: "copying the rest",
+  [VolumeMove_Phase.STARTING]: "starting",
+  [VolumeMove_Phase.COMPLETE]: "complete",
+  [VolumeMove_Phase.FAILED]: "failed",
+};
+
+export function movePlanText({ volumes }: VolumeMovePlan): string {
+  const rows = volumes.map(({ error, name, services, sizeBytes, sourceHostname, targetHostname }) => [
+    name,
+    sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
+    targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`,
+    services.join(","),
+    ...(error === "" ? [] : [error]),
+  ]);
+  const header = [
+    "VOLUME",
+    "SIZE",
+    "NODE",
+    "SERVICES",
+    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
+  ];
+  return table([header, ...rows]);
+}
+
+/** "data (w1 -> w2): copying, 12MB of 300MB". `jobs` are the move's current ones. */
+export function progressLine(move: VolumeMove, jobs: readonly VolumeJob[]): string {
+  const { phase, sourceHostname, targetHostname, volumes, waiting } = move;
+  const route = targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`;
+  const isCopying = phase === VolumeMove_Phase.COPYING || phase === VolumeMove_Phase.FINISHING;
+  const detail = waiting === "" ? (isCopying ? copyText(jobs) : "") : `waiting for ${waiting}`;
+  return `${volumes.join(", ")} (${route}): ${PHASES[phase]}${detail === "" ? "" : `, ${detail}`}`;
+}
+
+export function failureText({ committed, error, sourceHostname, targetHostname, volumes }: VolumeMove): string {
+  const to = targetHostname === "" ? "" : ` to ${targetHostname}`;
+  const what = `${volumesText(volumes)} from ${sourceHostname}${to}`;
+  return committed ? `moved ${what}, but ${error}` : `failed to move ${what}: ${error}`;
+}
+
+function copyText(jobs: readonly VolumeJob[]): string {
+  const broken = jobs.find(hasFailed);
+  if (broken !== undefined) return `trying again after: ${broken.status?.error ?? ""}`;
+  const sum = (field: "doneBytes" | "totalBytes"): number =>
+    jobs.reduce((total, { status }) => total + (status?.[field] ?? 0), 0);
+  const [done, total] = [sum("doneBytes"), sum("totalBytes")];
+  if (done + total === 0) return "";
+  return `${printDecimalBytes(done, 3)}${total >= done && total > 0 ? ` of ${printDecimalBytes(total, 3)}` : ""}`;
+}

@@ -1,0 +1,88 @@
+// Predicts volume moves for `volume move --plan` and `node drain --move-volumes --plan`. Writes nothing.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { type PlannedTask, PlannedTask_Action } from "../../../proto/gen/control.ts";
+import type { StreamFrame } from "../../../proto/gen/streams.ts";
+import type { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { type MoveGroup, servicesOf } from "../../volumes/moves/group.ts";
+import { whyStuck } from "../../volumes/moves/source.ts";
+import { OPEN_MOVES_MAX, homeGroupsOn } from "../../volumes/moves/start.ts";
+import { bookAfterMoves, chooseTarget, moversOf } from "../../volumes/moves/target.ts";
+import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
+
+/** Timeout for a node to measure its volumes. */
+const MEASURE_TIMEOUT_MS = 10_000;
+
+export interface PlannedMove {
+  readonly group: MoveGroup;
+  /** The node, or why there is none. */
+  readonly target: NormalizedNode | string;
+}
+
+export function planDrainMoves(view: ReadTx, nodes: readonly NormalizedNode[], now: UnixMs): readonly PlannedMove[] {
+  const book = bookAfterMoves(view);
+  const tried = nodes.map(({ id }) => id);
+  const groups = nodes.flatMap((node) => homeGroupsOn(view, node)).slice(0, OPEN_MOVES_MAX);
+  return groups.map((group) => {
+    const target = whyStuck(view, group) ?? chooseTarget(view, group, { book, now, tried });
+    if (typeof target !== "string") for (const task of moversOf(view, group, target)) book.put(task);
+    return { group, target };
+  });
+}
+
+/** Asks the sources for the sizes. A size is absent if its node does not respond in time. */
+export async function plannedVolumes(
+  deps: NodeQueryDeps,
+  moves: readonly PlannedMove[],
+  signal: AbortSignal,
+): Promise<readonly PlannedVolume[]> {
+  const bySource = [...Map.groupBy(moves, ({ group }) => group.source)];
+  const rows = queryEach(bySource, async ([node, own]) => {
+    const sizes = new Map<string, number | undefined>(
+      own.flatMap(({ group }) => group.volumes.map((name) => [name, undefined])),
+    );
+    const take = (frame: StreamFrame["frame"]): boolean => {
+      for (const { name, sizeBytes } of frame?.$case === "volumes" ? frame.value.volumes : [])
+        if (sizes.has(name)) sizes.set(name, sizeBytes);
+      return [...sizes.values()].includes(undefined);
+    };
+    const kind = { $case: "volumes", value: { sizes: true, labels: [] } } as const;
+    await queryNode(deps, { node, kind, ms: MEASURE_TIMEOUT_MS, take }, signal);
+    return own.flatMap(({ group, target }) =>
+      group.volumes.map((name) => ({
+        name,
+        sourceHostname: nodeName(node),
+        targetHostname: typeof target === "string" ? "" : nodeName(target),
+        sizeBytes: sizes.get(name),
+        services: servicesOf({ ...group, members: group.members.filter(({ names }) => names.includes(name)) }),
+        error: typeof target === "string" ? target : "",
+      })),
+    );
+  });
+  return (await Array.fromAsync(rows)).flat().sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Corrects the rows of a drain that was simulated without its moves. */
+export function withMoves(
+  tasks: readonly PlannedTask[],
+  { force, moves }: { readonly force: boolean; readonly moves: readonly PlannedMove[] },
+): readonly PlannedTask[] {
+  const targets = new Map(
+    moves.flatMap(({ group, target }) =>
+      group.members.map(({ service, slot }) => [`${service.spec.name}.${slot}`, target]),
+    ),
+  );
+  return tasks.map((task) => {
+    const target = targets.get(task.name);
+    if (target === undefined) return task;
+    if (typeof target !== "string")
+      return { ...task, action: PlannedTask_Action.REPLACE, newNodeId: target.id, error: "" };
+    const stays = force
+      ? { action: PlannedTask_Action.REPLACE, newNodeId: "" }
+      : { action: PlannedTask_Action.KEEP, newNodeId: task.nodeId };
+    return { ...task, ...stays, error: "its volume cannot move" };
+  });
+}

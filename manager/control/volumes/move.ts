@@ -1,0 +1,132 @@
+// `volume move`: checks and records a move, which the leader's passes then carry out, or cancels one.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type {
+  CancelVolumeMoveRequest,
+  MoveVolumeRequest,
+  MoveVolumeResponse,
+  VolumeMove,
+} from "../../../proto/gen/volume-moves.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
+import { CANCELLED_ERROR, isBeforeCommit, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
+import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { hostOf, isHome } from "../../volumes/copies.ts";
+import { checkNoOperation } from "../../volumes/epochs/busy.ts";
+import { whyUnsupported } from "../../volumes/jobs.ts";
+import { type MoveGroup, groupsOn } from "../../volumes/moves/group.ts";
+import { failMove } from "../../volumes/moves/outcome.ts";
+import { whyStuck } from "../../volumes/moves/source.ts";
+import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../../volumes/moves/start.ts";
+import { whyUnfit } from "../../volumes/moves/target.ts";
+import { nodesOf } from "../../volumes/obstacle.ts";
+import { findNode } from "../nodes/nodes.ts";
+import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
+import { plannedVolumes } from "../plan/moves.ts";
+
+type Request = Omit<MoveVolumeRequest, "dryRun">;
+
+export async function moveVolume(
+  deps: NodeQueryDeps & { readonly store: Store; readonly random: Random },
+  request: MoveVolumeRequest,
+  signal: AbortSignal,
+): Promise<MoveVolumeResponse> {
+  if (!request.dryRun) return { move: await deps.store.update((tx) => startMove(tx, request, newId(deps.random))) };
+  return { plan: { volumes: await plannedVolumes(deps, [checked(deps.store.view(), request)], signal) } };
+}
+
+/** Returns the move in progress if it is the same, so that a client can attach to it again. */
+export function startMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
+  checkVolumeName(request.name);
+  // The error names the manager to upgrade.
+  if (!tx.allows(VOLUME_JOBS)) tx.require(VOLUME_JOBS);
+  const { id: targetId } = findNode(tx, request.nodeRef);
+  const same = movesOf(tx, request).find(({ targetNodeId }) => targetNodeId === targetId);
+  if (same !== undefined) return same;
+  const { group, target } = checked(tx, request);
+  if (openMoveCount(tx) >= OPEN_MOVES_MAX)
+    throw new SwarmError("ResourceExhausted", `${OPEN_MOVES_MAX} moves are in progress: wait until some have finished`);
+  const move = newMove(group, { id, now: tx.atMs, target });
+  tx.volumeMoves.create(move);
+  return move;
+}
+
+export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest): VolumeMove {
+  const { name } = request;
+  checkVolumeName(name);
+  const [move, ...others] = movesOf(tx, request);
+  if (move === undefined) throw new SwarmError("NotFound", `volume ${name} is not being moved`);
+  if (others.length > 0)
+    throw new SwarmError("InvalidArgument", `volume ${name} is being moved from several nodes: choose one with --from`);
+  if (!isBeforeCommit(move))
+    throw preconditionError(
+      `volume ${name} is already on ${move.targetHostname}: when its tasks run, move it back with "tsswarm volume move ${name} ${move.sourceHostname}"`,
+    );
+  const cancelled = failMove(tx, move, { error: CANCELLED_ERROR, now: tx.atMs });
+  tx.volumeMoves.update(cancelled);
+  return cancelled;
+}
+
+function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readonly NormalizedVolumeMove[] {
+  const moves = fromRef === "" ? tx.volumeMoves.all() : tx.volumeMoves.bySource(findNode(tx, fromRef).id);
+  return moves.filter((move) => isMoveActive(move) && move.volumes.includes(name));
+}
+
+function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; readonly target: NormalizedNode } {
+  const { name, nodeRef } = request;
+  checkVolumeName(name);
+  const target = findNode(tx, nodeRef);
+  const source = sourceOf(tx, request);
+  if (source.id === target.id) throw preconditionError(`volume ${name} is already on ${nodeName(target)}`);
+  const group = groupsOn(tx, source)([name]);
+  for (const each of group.volumes) {
+    checkNoOperation(tx, each);
+    const [starting] = movesOf(tx, { name: each, fromRef: "" });
+    if (starting !== undefined)
+      throw preconditionError(
+        `volume ${each} is being moved to ${starting.targetHostname}: try again when that has finished`,
+      );
+  }
+  const reason = whyStuck(tx, group) ?? whyUnfit(tx, group, target);
+  if (reason === undefined) return { group, target };
+  throw preconditionError(`cannot move ${volumesText(group.volumes)} to ${nodeName(target)}: ${reason}`);
+}
+
+/** The home or, for a volume that has none, the only current copy. */
+function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
+  const from = fromRef === "" ? undefined : findNode(tx, fromRef);
+  const unsupported = from && whyUnsupported(from);
+  if (unsupported !== undefined) throw preconditionError(`cannot move volume ${name}: ${unsupported}`);
+  let copies = tx.volumes.byName(name).filter(({ nodeId }) => from === undefined || nodeId === from.id);
+  const preferences: readonly ((copy: (typeof copies)[number]) => boolean)[] = [
+    isHome,
+    (copy) => !copy.stale && diskStateOf(copy) === VolumeDisk_State.ACTIVE,
+    ({ hasData, shared }) => hasData || shared,
+  ];
+  for (const prefers of preferences) if (copies.some(prefers)) copies = copies.filter(prefers);
+  const [copy] = copies;
+  if (copy === undefined) {
+    const who = from === undefined ? "no node has a" : `node ${nodeName(from)} has no`;
+    throw new SwarmError("NotFound", `${who} volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
+  }
+  if (copies.length > 1 && !copies.every(({ shared }) => shared))
+    throw new SwarmError(
+      "InvalidArgument",
+      `volume ${name} has copies on ${nodesOf(tx, copies)}: choose one with --from`,
+    );
+  const node = tx.nodes.get(copy.nodeId);
+  if (node !== undefined) return node;
+  throw preconditionError(`volume ${name} is on ${hostOf(tx, copy)}, which was removed from the cluster`);
+}
+
+function preconditionError(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
+}

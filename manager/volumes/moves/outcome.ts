@@ -1,0 +1,50 @@
+// The two ways out of a move's copying: the commit, and a failure that returns the volumes to the source.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import type { WriteTx } from "../../store/tx.ts";
+import { copyId, copyOn } from "../copies.ts";
+import { activateCopy } from "../epochs/activate.ts";
+
+const ERROR_LENGTH_MAX = 2_000;
+
+export function inPhase(move: NormalizedVolumeMove, phase: VolumeMove_Phase, now: UnixMs): NormalizedVolumeMove {
+  return { ...move, phase, phaseAtMs: now, waiting: "" };
+}
+
+/** Makes the staged copies the homes. Invariant: all volumes of a move change their node in one transaction. */
+export function commitMove(
+  tx: WriteTx,
+  move: NormalizedVolumeMove,
+  { now, source, target }: { readonly now: UnixMs; readonly source: NormalizedNode; readonly target: NormalizedNode },
+): NormalizedVolumeMove {
+  for (const name of move.volumes) {
+    const old = copyOn(tx, source, name);
+    activateCopy(tx, copyOn(tx, target, name), { services: old.homeOf, replaces: [old], stagedId: move.id, now });
+  }
+  return { ...inPhase(move, VolumeMove_Phase.STARTING, now), committed: true };
+}
+
+/**
+ * Returns the failed move. Once the final copy has begun the source may be sealed, and only a new epoch unseals it. That
+ * also makes it refuse a request to seal that is still on its way.
+ */
+export function failMove(
+  tx: WriteTx,
+  move: NormalizedVolumeMove,
+  { error, now }: { readonly error: string; readonly now: UnixMs },
+): NormalizedVolumeMove {
+  // A restored state does not know whether the move was committed later, and a new epoch would undo that.
+  const maySeal = move.phase === VolumeMove_Phase.FINISHING && restoreHoldOf(tx) === undefined;
+  for (const [index, name] of maySeal ? move.volumes.entries() : []) {
+    const copy = tx.volumes.get(copyId({ name, nodeId: move.sourceNodeId }));
+    // An operator's later choice of a copy stands.
+    if (copy === undefined || copy.stale || copy.missing || epochOf(copy) !== move.epochs[index]) continue;
+    if (tx.nodes.get(copy.nodeId) !== undefined) activateCopy(tx, copy, { services: copy.homeOf, now });
+  }
+  return { ...inPhase(move, VolumeMove_Phase.FAILED, now), error: error.slice(0, ERROR_LENGTH_MAX) };
+}

@@ -1,0 +1,85 @@
+// Checks that a group of volumes can leave its node.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { APPLY_COMMAND, restoreHoldOf } from "../../../proto/model/restore.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { leastAvailable } from "../../../proto/model/service/move-plan.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import type { VolumeEngine } from "../../../proto/model/volume/jobs.ts";
+import { isForceDrained } from "../../placement/filters.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { copyId } from "../copies.ts";
+import { whyBlocked } from "../epochs/blocked.ts";
+import { whyUnsupported } from "../jobs.ts";
+import { VolumeNames } from "../names.ts";
+import { affectsPlacement } from "../uses.ts";
+import type { MoveGroup } from "./group.ts";
+
+/** One transaction commits all volumes of a move. */
+export const GROUP_VOLUMES_MAX = 16;
+
+export function engineOf({ disk }: NormalizedVolumeCopy): VolumeEngine {
+  return (disk?.capacityBytes ?? 0) > 0 ? "btrfs" : "rsync";
+}
+
+/** Returns undefined if the volumes can move. With `maySeal`, the move's own final copy may have sealed them. */
+export function whyStuck(tx: ReadTx, group: MoveGroup, maySeal = false): string | undefined {
+  const { source, volumes } = group;
+  const host = nodeName(source);
+  if (restoreHoldOf(tx) !== undefined) return `the cluster's state is being restored: finish with ${APPLY_COMMAND}`;
+  if (source.status.state === NodeStatus_State.DOWN) return `node ${host} is down: bring it back`;
+  if (volumes.length > GROUP_VOLUMES_MAX)
+    return `${volumes.length} volumes would have to move together (${shortList(volumes, 3)}), and the maximum is ${GROUP_VOLUMES_MAX}: use fewer volumes in the services that share them`;
+  const reasons = volumes.map((name) => {
+    const copy = tx.volumes.get(copyId({ name, nodeId: source.id }));
+    if (copy === undefined) return `node ${host} no longer has volume ${name}`;
+    return whyUnsupported(source, engineOf(copy)) ?? whyNotCurrent(tx, copy, { host, maySeal });
+  });
+  return reasons.find((reason) => reason !== undefined) ?? whyPerNode(tx, group) ?? whyAlwaysNeeded(group);
+}
+
+function whyNotCurrent(
+  tx: ReadTx,
+  copy: NormalizedVolumeCopy,
+  { host, maySeal }: { readonly host: string; readonly maySeal: boolean },
+): string | undefined {
+  const where = `volume ${copy.name} on ${host}`;
+  if (copy.shared) return `${where} is shared storage or belongs to a plugin, so its data is not on the node`;
+  if (copy.missing) return `${where} is missing: restore its directory`;
+  if (copy.stale)
+    return `${where} is a stale copy: move the home instead, or first run "tsswarm volume use ${copy.name} ${host}"`;
+  const state = diskStateOf(copy);
+  if (awaitsActivation(copy) || (maySeal && state === VolumeDisk_State.SEALED)) return undefined;
+  if (state === VolumeDisk_State.SEALED)
+    return `${where} was locked by an earlier move: unlock it with "tsswarm volume use ${copy.name} ${host}"`;
+  return whyBlocked(tx, copy);
+}
+
+/** A service with a copy on each node would lose the source's, or could start on it during the final copy. */
+function whyPerNode(tx: ReadTx, { source, volumes }: MoveGroup): string | undefined {
+  const usersOf = new VolumeNames(tx, ({ spec }) =>
+    meetsPlacement(source, spec.task.placement)
+      ? spec.task.container.mounts.filter((mount) => !affectsPlacement(spec, mount))
+      : [],
+  ).on(source);
+  const name = volumes.find((each) => usersOf(each).length > 0);
+  if (name === undefined) return undefined;
+  return `service ${usersOf(name).join(", ")} has its own copy of volume ${name} on every node, because it is global, has several replicas or names the volume after the node: only volumes of single replicas, slots and jobs can move`;
+}
+
+function whyAlwaysNeeded({ members, source }: MoveGroup): string | undefined {
+  if (isForceDrained(source)) return undefined;
+  const needed = members.find(({ service: { spec } }) => {
+    const replicas = replicasOf(spec) ?? 0;
+    const stopped = members.filter(({ service }) => service.spec === spec).length;
+    return replicas > 0 && spec.minAvailable !== undefined && replicas - stopped < leastAvailable(spec);
+  });
+  if (needed === undefined) return undefined;
+  const { name } = needed.service.spec;
+  return `a move stops a task of service ${name}, which its --min-available forbids: lower it with "tsswarm service update --min-available N ${name}"`;
+}

@@ -1,0 +1,145 @@
+// Checks and chooses the target of a move, with the scheduler's rules.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import { isBeforeCommit, isPlaceholder } from "../../../proto/model/volume/move.ts";
+import { chooserFor } from "../../placement/choose.ts";
+import { filtersFor, isAvailable } from "../../placement/filters.ts";
+import { LoadBook } from "../../placement/load-book.ts";
+import { NodeLoad } from "../../placement/node-load.ts";
+import { rejectedByState } from "../../placement/rejections.ts";
+import { placementRequestOf } from "../../placement/request.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { copyId, copyOn, isHome } from "../copies.ts";
+import { whyUnsupported } from "../jobs.ts";
+import { nodesOf } from "../obstacle.ts";
+import { requirementsOf, satisfies } from "../requirements.ts";
+import { nextTaskOf } from "../uses.ts";
+import { type MoveGroup, desiredTasksOf, groupsOn } from "./group.ts";
+import { engineOf } from "./source.ts";
+import { mountsAny } from "./tasks.ts";
+
+const REASONS_MAX = 3;
+
+/** Returns undefined if the node can take the volumes and their tasks. */
+export function whyUnfit(tx: ReadTx, group: MoveGroup, stored: NormalizedNode): string | undefined {
+  // A node that has yet to report to a new leader is presumed to be up.
+  const isSilent = stored.status.state === NodeStatus_State.UNKNOWN;
+  const node = isSilent ? { ...stored, status: { ...stored.status, state: NodeStatus_State.READY } } : stored;
+  if (!isAvailable(node)) {
+    const { message, remedy } = rejectedByState(node);
+    return `node ${nodeName(node)} takes no tasks (${message}): ${remedy}`;
+  }
+  const reasons = group.volumes.map((name) => {
+    const engine = engineOf(copyOn(tx, group.source, name));
+    return whyUnsupported(node, engine) ?? whyConflicting(tx, group, { name, node });
+  });
+  return reasons.find((reason) => reason !== undefined) ?? whyUnplaceable(tx, group, node);
+}
+
+/** Returns the best target, or why there is none. */
+export function chooseTarget(
+  tx: ReadTx,
+  group: MoveGroup,
+  { book, now, tried }: { readonly book: LoadBook; readonly now: UnixMs; readonly tried: readonly string[] },
+): NormalizedNode | string {
+  const reasons: string[] = [];
+  let fit = [...book.byTasks()].filter(({ node }) => {
+    if (node.id === group.source.id || tried.includes(node.id)) return false;
+    const reason = whyUnfit(tx, group, node);
+    if (reason !== undefined) reasons.push(reason);
+    return reason === undefined;
+  });
+  const hasReplica = ({ node }: NodeLoad): boolean =>
+    group.volumes.some((name) => copyOn(tx, node, name).disk?.state === VolumeDisk_State.REPLICA);
+  const preferences: readonly ((load: NodeLoad) => boolean)[] = [
+    (load) => refusalOf(tx, load, moversOf(tx, group, load.node)) === undefined,
+    hasReplica,
+    ({ node }) => !node.description.diskNearlyFull,
+  ];
+  for (const prefers of preferences) if (fit.some(prefers)) fit = fit.filter(prefers);
+  const [first] = fit;
+  if (first === undefined)
+    return reasons.length === 0
+      ? "there is no other node: add one"
+      : `no node can take it: ${shortList(reasons.sort(), REASONS_MAX)}`;
+  const [task] = moversOf(tx, group, first.node);
+  if (task === undefined) return first.node;
+  const best = new Set(fit);
+  const filters = [{ accepts: (load: NodeLoad) => best.has(load), reason: () => "", refusals: () => [] }];
+  return (chooserFor({ book, request: placementRequestOf(tx, task), filters, now }).next() ?? first).node;
+}
+
+/** The nodes' load as it will be when the moves in progress are done. */
+export function bookAfterMoves(tx: ReadTx): LoadBook {
+  const book = LoadBook.of(tx);
+  for (const move of tx.volumeMoves.all().filter(isBeforeCommit)) {
+    const [source, target] = [tx.nodes.get(move.sourceNodeId), tx.nodes.get(move.targetNodeId)];
+    if (source === undefined || target === undefined) continue;
+    for (const task of tx.tasks.byNode(target.id)) if (isPlaceholder(task)) book.drop(task);
+    for (const task of moversOf(tx, groupsOn(tx, source)(move.volumes), target)) book.put(task);
+  }
+  return book;
+}
+
+/** The group's tasks as they would be on the node. */
+export function moversOf(tx: ReadTx, { members }: MoveGroup, node: NormalizedNode): readonly NormalizedTask[] {
+  return members.flatMap((member) => {
+    const task = desiredTasksOf(tx, member).at(-1);
+    if (task === undefined) return [];
+    const spec = isUpdateHeld(member.service.updateStatus) ? task.spec : member.service.spec.task;
+    const status = { ...task.status, state: TaskState.ASSIGNED };
+    return [{ ...task, spec, nodeId: node.id, desiredState: TaskState.RUNNING, status }];
+  });
+}
+
+function whyConflicting(
+  tx: ReadTx,
+  { source }: MoveGroup,
+  { name, node }: { readonly name: string; readonly node: NormalizedNode },
+): string | undefined {
+  const there = tx.volumes.get(copyId({ name, nodeId: node.id }));
+  if (there === undefined || !(there.hasData || there.shared || isHome(there))) return undefined;
+  const { disk } = there;
+  const isOutdated = disk?.state === VolumeDisk_State.RETIRED || disk?.state === VolumeDisk_State.REPLICA;
+  if (isOutdated && !isHome(there) && disk.lineage === copyOn(tx, source, name).disk?.lineage) return undefined;
+  return `node ${nodeName(node)} already has another volume ${name}: remove it there with "tsswarm volume rm ${name}" if it is not needed`;
+}
+
+function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): string | undefined {
+  for (const { service, slot } of group.members) {
+    const { name, task } = service.spec;
+    if (!meetsPlacement(node, task.placement))
+      return `the constraints or platforms of service ${name} exclude node ${nodeName(node)}: change them or the node's labels`;
+    const other = requirementsOf(tx, service, nextTaskOf(service, slot)).find(
+      (each) => !group.volumes.includes(each.name) && !satisfies([each], node.id),
+    );
+    if (other !== undefined)
+      return `service ${name} also needs volume ${other.name}, which is on ${nodesOf(tx, other.copies)} and not on ${nodeName(node)}`;
+  }
+  const others = tx.tasks.byNode(node.id).filter((task) => !(isPlaceholder(task) && mountsAny(task, group.volumes)));
+  return refusalOf(tx, new NodeLoad(node, others), moversOf(tx, group, node));
+}
+
+/** Checks each task as if the others were already there. Leaves `load` as it was. */
+function refusalOf(tx: ReadTx, load: NodeLoad, movers: readonly NormalizedTask[]): string | undefined {
+  for (const task of movers) load.put(task);
+  const refusals = movers.flatMap((task) => {
+    load.drop(task.id);
+    const found = filtersFor(placementRequestOf(tx, task)).flatMap((filter) => filter.refusals(load));
+    load.put(task);
+    return found.map(
+      ({ message, remedy }) =>
+        `node ${nodeName(load.node)} cannot run service ${task.serviceName} (${message}): ${remedy}`,
+    );
+  });
+  for (const { id } of movers) load.drop(id);
+  return refusals[0];
+}

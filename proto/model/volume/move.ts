@@ -1,0 +1,51 @@
+// Reads the state of a volume move. Shared by the leader, the nodes and the front ends.
+
+import { shortList } from "../../base/short-list.ts";
+import { NodeSpec_Availability } from "../../gen/specs.ts";
+import { type VolumeMove, VolumeMove_Phase } from "../../gen/volume-moves.ts";
+import type { NormalizedNode, NormalizedTask } from "../objects.ts";
+
+const NAMES_MAX = 5;
+
+type WithPhase = Pick<VolumeMove, "phase">;
+
+/** Task.cause of a placeholder. */
+export const PLACEHOLDER_CAUSE = "move";
+
+/** The error of a move that an operator cancelled. */
+export const CANCELLED_ERROR = "it was cancelled";
+
+/**
+ * A placeholder fetches the image and reserves resources on a move's target, while the task that it `replaces` runs on
+ * the source. It never gets a container, which would create the volume there.
+ */
+export function isPlaceholder({ cause }: Pick<NormalizedTask, "cause">): boolean {
+  return cause === PLACEHOLDER_CAUSE;
+}
+
+export function isMoveActive({ phase }: WithPhase): boolean {
+  return phase < VolumeMove_Phase.COMPLETE;
+}
+
+export function hasMoveFailed({ phase }: WithPhase): boolean {
+  return phase === VolumeMove_Phase.FAILED;
+}
+
+/** Whether the move is in progress and the source is still the home. */
+export function isBeforeCommit({ phase }: WithPhase): boolean {
+  return phase < VolumeMove_Phase.STARTING;
+}
+
+/** Whether no task may use the volumes. */
+export function isPausing({ phase }: WithPhase): boolean {
+  return phase === VolumeMove_Phase.STOPPING || phase === VolumeMove_Phase.FINISHING;
+}
+
+export function drainMovesVolumes({ spec }: Pick<NormalizedNode, "spec">): boolean {
+  return spec.availability === NodeSpec_Availability.DRAIN && spec.drainMovesVolumes === true;
+}
+
+/** "volume data" or "volumes data, logs" */
+export function volumesText(names: readonly string[]): string {
+  return `${names.length === 1 ? "volume" : "volumes"} ${shortList(names, NAMES_MAX)}`;
+}
