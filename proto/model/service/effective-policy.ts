@@ -4,7 +4,8 @@ import type { ClusterSpec, UpdateConfig } from "../../gen/specs.ts";
 import { drainsStopFirst } from "./move-plan.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
 import { isJob, replicasOf } from "./mode.ts";
-import { type VolumePolicyName, volumePolicyOf } from "../volume/storage.ts";
+import { sizedOptionsOf } from "../volume/sized.ts";
+import { type VolumePolicyName, exclusiveMounts, volumePolicyOf } from "../volume/storage.ts";
 import { orderWord, updatePlanOf } from "./update-plan.ts";
 import { setsVolumePolicy } from "../volume/policy.ts";
 
@@ -23,11 +24,13 @@ export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpe
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
   const orderOf = (config: UpdateConfig): string | undefined =>
     isJob(spec) ? undefined : orderWord({ startFirst: updatePlanOf(config).startFirst && !hasAddresses });
+  const isKnown = cluster !== undefined || setsVolumePolicy(spec);
+  const configured = isKnown ? volumePolicyOf(cluster && { spec: cluster }, spec) : undefined;
+  const hasReplicas = exclusiveMounts(spec).some((mount) => (sizedOptionsOf(mount)?.replicas ?? 1) > 1);
   return {
     updateOrder: orderOf(spec.update),
     rollbackOrder: orderOf(spec.rollback),
     drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !hasAddresses }),
-    volumePolicy:
-      cluster === undefined && !setsVolumePolicy(spec) ? undefined : volumePolicyOf(cluster && { spec: cluster }, spec),
+    volumePolicy: hasReplicas && replicas !== undefined ? "wait" : configured,
   };
 }

@@ -133,8 +133,15 @@ function healthOf<Copy extends VolumeCopy>(
   const ages = replicas.flatMap(({ ageMs }) => ageMs ?? []);
   const health = { home, desired, replicas, outdatedAtMs: undefined };
   if ((home.disk?.capacityBytes ?? 0) === 0) return { ...health, state: "missing", message: plainVolumeWarning(home) };
-  if (ages.length < desired)
-    return { ...health, state: "missing", message: `volume ${home.name} has ${ages.length} of ${desired} replicas` };
+  if (ages.length < desired) {
+    const unrelated = copies.find((copy) => copy.reported && lineageOf(copy) !== lineageOf(home));
+    const hint =
+      unrelated === undefined
+        ? ""
+        : `; ${unrelated.hostname} cannot take one, because it has an unrelated volume of that name`;
+    const message = `volume ${home.name} has ${ages.length} of ${desired} replicas${hint}`;
+    return { ...health, state: "missing", message };
+  }
   const old = replicas.findLast(({ isOutdated }) => isOutdated);
   if (old === undefined)
     return { ...health, state: "ok", message: "", outdatedAtMs: now + limitMs - Math.max(...ages) };

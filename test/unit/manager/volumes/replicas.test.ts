@@ -60,6 +60,7 @@ test("a replica avoids an unrelated volume and nodes where the service cannot ru
   cluster.silent.clear();
   cluster.settle();
   assert.deepEqual(cluster.jobs(), ["replicate d"]);
+  assert.match(healthOf(cluster).join(), /has 1 of 2 replicas; host-b cannot take one, because it has an unrelated/);
 });
 
 test("the service's options change the number of replicas and grow the volume, and a surplus replica is prunable", () => {
