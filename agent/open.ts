@@ -72,6 +72,7 @@ import { LogShipper } from "./task/shipping/shipper.ts";
 import { jobHandlers } from "./volume/jobs/handlers.ts";
 import { VolumeJobs } from "./volume/jobs/jobs.ts";
 import { LocalVolumes } from "./volume/local.ts";
+import { VolumePlugins } from "./volume/plugins/plugins.ts";
 import { VolumeReporter } from "./volume/reporter.ts";
 
 /** The MTU between nodes, unless the cluster sets one. */
@@ -86,6 +87,7 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly genericResources: readonly GenericResource[];
   readonly defaultUlimits: readonly Ulimit[];
   readonly cdiSpecDirs: readonly string[];
+  readonly pluginDirs: readonly string[];
   /** The default bridge's address with its prefix length. Undefined to choose one. */
   readonly bip: string | undefined;
   readonly defaultAddressPools: readonly AddressPool[];
@@ -171,6 +173,7 @@ export async function openAgentComponents(
   const isMember = (): boolean => existsSync(join(stateDir, "node"));
   const logs = ContainerLogs.open({ stateDir, isMember, clock, random, signal, logger: logger.child("logs") });
   const nodeHostname = hostname();
+  const plugins = new VolumePlugins({ dirs: options.pluginDirs, clock, signal, logger: logger.child("volumes") });
   const describe = async (): Promise<NodeDescription> =>
     describeNode({
       hostname: nodeHostname,
@@ -179,7 +182,7 @@ export async function openAgentComponents(
       genericResources: options.genericResources,
       dataPath: await clusterNetworks.dataPath(),
       diskNearlyFull: await isDiskNearlyFull(),
-      volumeSupport: { ...volumeEngines(), drivers: [] },
+      volumeSupport: { ...volumeEngines(), drivers: await plugins.drivers() },
     });
   const traffic = new TrafficMeter(clock);
   const routerOptions = { clock, logger: logger.child("router") };
@@ -293,6 +296,7 @@ export async function openAgentComponents(
   events.copyTo((event) => offerEvent(redis, event, nodeHostname));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
+    plugins,
     clock,
     random,
     logger: logger.child("volumes"),

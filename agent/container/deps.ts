@@ -57,7 +57,10 @@ export interface ContainerNetwork {
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
-export type ContainerVolumes = Pick<LocalVolumes, "optionsOf" | "hold" | "release" | "forget" | "reconcile">;
+export type ContainerVolumes = Pick<
+  LocalVolumes,
+  "driverOf" | "optionsOf" | "hold" | "release" | "forget" | "reconcile"
+>;
 
 export interface ContainerImages {
   /**

@@ -17,6 +17,7 @@ import type { ContainerImage, ContainerDeps } from "./deps.ts";
 import { imageIdsOf } from "./image-mounts.ts";
 import type { ContainerRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
+import { isOnPlugin } from "./volumes.ts";
 
 /** Timeout for a killed container to exit, and for cleanup. */
 export const CLEANUP_TIMEOUT_MS = 30_000;
@@ -97,7 +98,10 @@ export class ContainerUnit {
   async make(request: ContainerRequest, image: ContainerImage, signal: AbortSignal): Promise<HealthCheck | undefined> {
     this.#imageIds = imageIdsOf(image);
     try {
-      return await this.#options.making.run(() => this.#create(request, image, signal), signal);
+      const create = (): Promise<HealthCheck | undefined> => this.#create(request, image, signal);
+      // Containers that wait for a hanging plugin must not use up the slots.
+      if (request.spec.mounts.some((mount) => isOnPlugin(mount, this.#options.deps.volumes))) return await create();
+      return await this.#options.making.run(create, signal);
     } finally {
       this.#imageIds = [];
     }

@@ -5,8 +5,9 @@ import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
-import { type VolumeUse, anonymousVolumeName } from "../volume/local.ts";
+import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { ANONYMOUS_LABEL } from "../volume/record.ts";
+import { type VolumeUse, anonymousVolumeName } from "../volume/request.ts";
 import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec/process.ts";
@@ -31,6 +32,11 @@ export async function withVolumes<Request extends Pick<ContainerRequest, "id" | 
     return dir === undefined ? mount : dirMount(mount, dir);
   });
   return { ...request, spec: { ...spec, mounts: withDirs } };
+}
+
+/** A mount that names no driver uses that of the existing volume. */
+export function isOnPlugin({ source, type, volumeDriver }: Mount, volumes: ContainerVolumes): boolean {
+  return type === Mount_Type.VOLUME && isPlugin(volumeDriver || (volumes.driverOf(source) ?? ""));
 }
 
 /** Returns all mounts, including the image's volumes, with generated names for anonymous volumes. */

@@ -175,6 +175,8 @@ export interface MountView {
   readonly mount: Mount;
   /** The host path. Empty for a tmpfs. */
   readonly path: string;
+  /** The plugin that stores the volume. */
+  readonly driver?: string | undefined;
 }
 
 export interface HeldContainer {

@@ -3,6 +3,7 @@
 import { NetworkPlace } from "../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
+import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import type { HealthState } from "../container/health/state.ts";
 import { withDefaultPropagation } from "../container/spec/mounts.ts";
 import type { EngineDeps } from "./deps.ts";
@@ -39,7 +40,8 @@ export function viewOf(
     ports,
     mounts: config.container.mounts.map((mount) => {
       const path = mount.type === Mount_Type.VOLUME ? volumes.dirOf(mount.source) : mount.source;
-      return { mount: withDefaultPropagation(mount, dir), path };
+      const driver = mount.type === Mount_Type.VOLUME ? volumes.driverOf(mount.source) : undefined;
+      return { mount: withDefaultPropagation(mount, dir), path, ...(isPlugin(driver ?? "") && { driver }) };
     }),
     execIds: info.state.pid === 0 ? [] : execs.idsOf(id),
     logPath: config.container.logDriver === "none" ? "" : logs.pathOf({ id, dir }),

@@ -9,17 +9,22 @@ import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isBlockDevice } from "../../proto/model/volume/volume.ts";
 import { CLEANUP_TIMEOUT_MS } from "../container/unit.ts";
+import { isOnPlugin } from "../container/volumes.ts";
 import { expandTask } from "./templates.ts";
 import type { TaskDeps } from "./deps.ts";
 
 const RETRY_MS = 2_000;
 
-/** An existing volume uses the options that it was created with, not those in the service. */
+/**
+ * An existing volume uses the options that it was created with, not those in the service. Any plugin may attach a block
+ * device.
+ */
 export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTask): boolean {
   if (!task.spec.container.mounts.some(({ type }) => type === Mount_Type.VOLUME)) return false;
   // A task with an invalid template or option is rejected before anything is mounted.
-  const isBlock = ({ source, type, volumeOptions }: Mount): boolean =>
-    type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(source) ?? volumeOptions);
+  const isBlock = (mount: Mount): boolean =>
+    isOnPlugin(mount, volumes) ||
+    (mount.type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(mount.source) ?? mount.volumeOptions));
   return unlessInvalid(() => expandTask(task, node).spec.container.mounts.some(isBlock)) ?? false;
 }
 

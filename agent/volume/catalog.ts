@@ -168,7 +168,8 @@ export class VolumeCatalog {
     };
     if (isAnonymous(record)) return this.discard(path).then(onGone);
     // A recorded removal gives up a home and lets a task start empty, which removing a spare copy must never do.
-    if (isSpare(record))
+    // A plugin's volume has no home.
+    if (isSpare(record) || record.driver !== undefined)
       await this.discard(path)
         .then(onGone)
         .then(() => syncDirectory(this.#options.dir));

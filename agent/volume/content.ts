@@ -25,7 +25,9 @@ interface FillRequest {
   /** The directory in the volume to populate. Empty means its root. */
   readonly subpath: string;
   readonly scratch: string;
-  /** Whether `_data` is a mount point. */
+  /** The directory that containers mount. */
+  readonly data: string;
+  /** Whether `data` is on another file system. */
   readonly isMounted: boolean;
   readonly image: ImageDirectory | undefined;
 }
@@ -67,20 +69,18 @@ export class VolumeContent {
    * a copy that a crash interrupted.
    */
   async fill(record: VolumeRecord, request: FillRequest, signal: AbortSignal): Promise<void> {
-    const { image, path, scratch, subpath } = request;
+    const { data, image, scratch, subpath } = request;
     if (subpath === "") return this.#fillRoot(record, request, signal);
     await this.#fillRoot(record, { ...request, image: undefined }, signal);
     if (image === undefined || isReadOnly(record)) return;
-    const data = join(path, DATA);
     await this.#tool.fill({ data, beside: data, subpath, scratch, lasting: record.containerId === "" }, image, signal);
   }
 
   async #fillRoot(
     record: VolumeRecord,
-    { image, isMounted, path, scratch }: FillRequest,
+    { data, image, isMounted, path, scratch }: FillRequest,
     signal: AbortSignal,
   ): Promise<void> {
-    const data = join(path, DATA);
     if (isReadOnly(record)) return;
     // Skip these checks for a mounted volume, because an unresponsive file server would block one of the daemon's
     // threads.

@@ -35,10 +35,10 @@ export function isSpare(record: VolumeRecord): boolean {
   return state === "retired" || state === "replica";
 }
 
-/** The leader decides whether a replica is still needed. */
+/** The leader decides whether a replica is still needed. Other nodes may be using a plugin's volume. */
 export function isPrunable(record: VolumeRecord): boolean {
   const { diverged = false, state } = copyOf(record);
-  return state === "active" || (isSpare(record) && !diverged);
+  return record.driver === undefined && (state === "active" || (isSpare(record) && !diverged));
 }
 
 /** Whether a newer copy of that lineage has everything that this one has. */

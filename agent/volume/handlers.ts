@@ -8,7 +8,9 @@ import { selectVolumes } from "../../proto/model/volume/filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
+import { isExternal } from "./backends.ts";
 import type { LocalVolumes, Volume as FoundVolume } from "./local.ts";
+import type { PluginVolume } from "./plugins/plugins.ts";
 import { type ClusterLink, pruneUnneeded } from "./prune.ts";
 import { isAnonymous } from "./record.ts";
 
@@ -29,23 +31,41 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
     const removals = volumes.removals();
     if (removals.length > 0) await (clusterOf()?.flush(signal) ?? volumes.acknowledge(removals, signal));
   };
+  const { plugins } = volumes;
+  const message = (volume: FoundVolume): Volume =>
+    volume.driver === undefined
+      ? volumeMessage(volume)
+      : { ...volumeMessage(volume), scope: plugins?.scopeOf(volume.driver) ?? "" };
+  /** A plugin's volume that this node has not used. */
+  const unused = ({ driver, name }: PluginVolume): Volume =>
+    Volume.create({ name, driver, scope: plugins?.scopeOf(driver) ?? "" });
+  const ownerOfUnused = async (name: string, signal: AbortSignal): Promise<string | undefined> =>
+    volumes.driverOf(name) === undefined ? plugins?.ownerOf(name, signal) : undefined;
   return {
     createVolume: async (request, { signal }) => {
       checkLabels(request.labels);
       const volume = await volumes.create(request, signal);
       const cluster = clusterOf();
       // Report now, because shared volumes affect the placement of a service that is created next.
-      if (cluster?.isConnected === true && "device" in volume.options) await cluster.flush(signal);
-      return { volume: volumeMessage(volume) };
+      if (cluster?.isConnected === true && isExternal(volume)) await cluster.flush(signal);
+      return { volume: message(volume) };
     },
-    // eslint-disable-next-line @typescript-eslint/require-await -- a stream of what is at hand
-    listVolumes: async function* ({ filters }) {
-      const found = selectVolumes(volumes.list(), filters);
-      for (const page of paginate(found.map(volumeMessage), Volume))
-        yield ListVolumesResponse.create({ volumes: page });
+    listVolumes: async function* ({ filters }, { signal }) {
+      const all = [...((await plugins?.list(signal)) ?? []).map(unused), ...volumes.list().map(message)];
+      const distinct = [...new Map(all.map((volume) => [volume.name, volume])).values()];
+      const found = selectVolumes(
+        distinct.sort((a, b) => (a.name < b.name ? -1 : 1)),
+        filters,
+      );
+      for (const page of paginate(found, Volume)) yield ListVolumesResponse.create({ volumes: page });
     },
-    inspectVolume: ({ name }) => Promise.try(() => ({ volume: volumeMessage(volumes.get(name)) })),
+    inspectVolume: async ({ name }, { signal }) => {
+      const driver = await ownerOfUnused(name, signal);
+      return { volume: driver === undefined ? message(volumes.get(name)) : unused({ name, driver }) };
+    },
     removeVolume: async ({ name }, { signal }) => {
+      const driver = await ownerOfUnused(name, signal);
+      if (driver !== undefined) await volumes.create({ name, driver, labels: {}, options: {} }, signal);
       await volumes.remove(name, signal);
       await reportRemovals(signal);
       return {};
@@ -63,8 +83,9 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
 }
 
 /** Converts a volume to its protobuf message. */
-export function volumeMessage({ containers, createdAtMs, labels, mountpoint, name, options }: FoundVolume): Volume {
-  return { name, driver: VOLUME_DRIVER, labels, options, createdAtMs, mountpoint, containers };
+export function volumeMessage(volume: FoundVolume): Volume {
+  const { containers, createdAtMs, driver = VOLUME_DRIVER, labels, mountpoint, name, options } = volume;
+  return { name, driver, labels, options, createdAtMs, mountpoint, containers, scope: "" };
 }
 
 function checkLabels(labels: Readonly<Record<string, string>>): void {

@@ -56,10 +56,16 @@ export class VolumeInventory {
   async *list({ labels, sizes }: VolumesOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
     const label = byLabels((record: VolumeRecord) => record.labels);
     const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
-    const listed = records.map((record) => ({ name: record.name, shared: isExternal(record) }));
+    const listed = records.map((record) => ({
+      name: record.name,
+      shared: isExternal(record),
+      driver: record.driver ?? "",
+    }));
     for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
     for (const record of sizes ? records.filter((each) => !isExternal(each)) : [])
-      yield frameOf([{ name: record.name, shared: false, sizeBytes: await this.#volumes.sizeBytes(record, signal) }]);
+      yield frameOf([
+        { name: record.name, shared: false, driver: "", sizeBytes: await this.#volumes.sizeBytes(record, signal) },
+      ]);
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 

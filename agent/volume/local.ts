@@ -1,57 +1,38 @@
 // This node's volumes. A volume is created on request or on first use, and cannot be removed while a container uses it.
 // Anonymous volumes are removed with their container. reporter.ts reports the named ones to the cluster.
 
-import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { type ImageDirectory, VolumeTool } from "../../native/index.ts";
+import { VolumeTool } from "../../native/index.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
-import { checkVolumeDriver, checkVolumeName } from "../../proto/model/volume/volume.ts";
+import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
+import { VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
 import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
-import { ANONYMOUS_LABEL, DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
+import type { VolumePlugins } from "./plugins/plugins.ts";
+import { DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
 import type { Removal } from "./removals.ts";
+import {
+  type HoldRequest,
+  type VolumeRequest,
+  type VolumeUse,
+  anonymous,
+  anonymousVolumeName,
+  checkSameDriver,
+  checkStack,
+} from "./request.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 
 export interface LocalVolumesOptions extends CatalogOptions {
-  readonly backends?: BackendLoaders;
-}
-
-export interface VolumeRequest {
-  /** Empty for an anonymous volume. */
-  readonly name: string;
-  /** Empty means "local". */
-  readonly driver: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly options: Readonly<Record<string, string>>;
-}
-
-export interface VolumeUse extends VolumeRequest {
-  /** The path in the container. */
-  readonly target: string;
-  /** The directory in the volume that is mounted. Empty or absent for all of it. */
-  readonly subpath?: string;
-  /** The stack that the volume must belong to, without driver options. A new volume gets its label. */
-  readonly stack?: string | undefined;
-  /** The image directory from which that directory is populated if it is empty. */
-  readonly image: ImageDirectory | undefined;
-}
-
-export interface HoldRequest {
-  readonly containerId: string;
-  /** The display name. */
-  readonly task: string;
-  readonly uses: readonly VolumeUse[];
-  /** Names of volumes that must already exist, unless they were removed on request. */
-  readonly required?: readonly string[] | undefined;
+  readonly backends?: Pick<BackendLoaders, "sized">;
+  readonly plugins?: VolumePlugins;
 }
 
 export interface Volume extends VolumeRecord {
@@ -69,6 +50,7 @@ export class LocalVolumes {
   readonly changed: Notifier;
   readonly copies: LocalCopies;
   readonly staging: StagedCopies;
+  readonly plugins: VolumePlugins | undefined;
   readonly #options: LocalVolumesOptions;
   readonly #catalog: VolumeCatalog;
   readonly #content: VolumeContent;
@@ -77,7 +59,13 @@ export class LocalVolumes {
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
     this.#content = new VolumeContent({ tool: new VolumeTool(options), clock: options.clock });
-    this.#catalog = new VolumeCatalog(options, new VolumeBackends(this.#content, options.backends ?? {}));
+    const { plugins } = options;
+    const loaders: BackendLoaders = {
+      ...options.backends,
+      ...(plugins && { plugin: async () => new (await import("./plugins/backend.ts")).PluginBackend(plugins) }),
+    };
+    this.plugins = plugins;
+    this.#catalog = new VolumeCatalog(options, new VolumeBackends(this.#content, loaders));
     this.#users = new VolumeUsers(join(options.dir, USERS));
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
@@ -181,8 +169,16 @@ export class LocalVolumes {
     return this.#catalog.get(name)?.record.options;
   }
 
-  /** The directory that containers mount. */
+  /** Returns undefined if the volume does not exist. */
+  driverOf(name: string): string | undefined {
+    const record = this.#catalog.get(name)?.record;
+    return record === undefined ? undefined : (record.driver ?? VOLUME_DRIVER);
+  }
+
+  /** The directory that containers mount. Empty for a plugin's volume that has never been mounted. */
   dirOf(name: string): string {
+    const record = this.#catalog.get(name)?.record;
+    if (record?.driver !== undefined) return record.mountpoint ?? "";
     return join(this.#catalog.path(name), DATA);
   }
 
@@ -203,11 +199,12 @@ export class LocalVolumes {
     const volumes = named.map(({ name }) => name);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
+    const dirs = [];
     for (const [index, use] of named.entries()) {
       const owner = uses[index]?.name === "" ? containerId : "";
-      await this.#withLock(use.name, () => this.#prepare(use, owner, signal), signal);
+      dirs.push(await this.#withLock(use.name, () => this.#prepare(use, { containerId, owner }, signal), signal));
     }
-    return volumes.map((name) => this.dirOf(name));
+    return dirs;
   }
 
   /** Unmounts the volumes that only this exited container was using. Idempotent. */
@@ -215,7 +212,7 @@ export class LocalVolumes {
     const user = this.#users.get(containerId);
     if (user === undefined || user.hasEnded) return;
     this.#users.leave(containerId);
-    for (const name of new Set(user.volumes)) await this.#unmountIfUnused(name, signal);
+    await Promise.all([...new Set(user.volumes)].map((name) => this.#unmountIfUnused({ name, containerId }, signal)));
     await this.#users.put({ ...user, hasEnded: true });
   }
 
@@ -225,7 +222,7 @@ export class LocalVolumes {
   async unmountUnused(signal: AbortSignal): Promise<void> {
     const mounted = this.#catalog.all().filter((record) => kindOf(record) !== "directory");
     // Concurrently, because one unresponsive server or plugin must not delay the others.
-    const results = await Promise.allSettled(mounted.map(({ name }) => this.#unmountIfUnused(name, signal)));
+    const results = await Promise.allSettled(mounted.map(({ name }) => this.#unmountIfUnused({ name }, signal)));
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
@@ -277,19 +274,29 @@ export class LocalVolumes {
     );
   }
 
-  #unmountIfUnused(name: string, signal: AbortSignal): Promise<void> {
+  #unmountIfUnused(
+    { containerId, name }: { readonly name: string; readonly containerId?: string },
+    signal: AbortSignal,
+  ): Promise<void> {
     const unmount = async (): Promise<void> => {
       const volume = this.#catalog.get(name);
       if (volume !== undefined && !isAnonymous(volume.record)) this.changed.raise();
-      if (volume === undefined || this.#users.needsMounted(name)) return;
+      if (volume === undefined) return;
       const backend = await this.#catalog.backends.of(volume.record);
+      if (containerId !== undefined) await backend.unmountFor?.(volume, containerId, signal);
+      if (this.#users.needsMounted(name)) return;
       await backend.unmount(volume, signal);
       if (copyOf(volume.record).state === "retired") await backend.retire?.(volume, signal);
     };
     return this.#withLock(name, unmount, signal);
   }
 
-  async #prepare(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
+  /** Returns the directory to mount. */
+  async #prepare(
+    use: VolumeUse,
+    { containerId, owner }: { readonly containerId: string; readonly owner: string },
+    signal: AbortSignal,
+  ): Promise<string> {
     const { image, stack, subpath = "" } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
     const volume = await this.#ensure({ ...use, labels }, owner, signal);
@@ -297,18 +304,39 @@ export class LocalVolumes {
     if (stack !== undefined) checkStack(record, stack);
     checkMountable(record);
     const backend = await this.#catalog.backends.of(record);
-    const { isMounted } = backend;
     await backend.mount(volume, signal);
-    await this.#content.fill(record, { path, scratch: this.#catalog.temporary(), image, subpath, isMounted }, signal);
+    const mountpoint = await backend.mountFor?.(volume, containerId, signal);
+    if (mountpoint !== undefined && mountpoint !== record.mountpoint)
+      await this.#catalog.save({ ...record, mountpoint });
+    const data = mountpoint ?? join(path, DATA);
+    const { isMounted } = backend;
+    await this.#content.fill(
+      record,
+      { path, data, scratch: this.#catalog.temporary(), image, subpath, isMounted },
+      signal,
+    );
+    return data;
   }
 
-  /**
-   * Creates the volume if needed. As in Docker, an existing volume is used as it is, whatever the request specifies.
-   */
+  /** Creates the volume if needed. As in Docker, an existing volume keeps its labels and options. */
   async #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
     const { driver, labels, name, options } = request;
     checkVolumeDriver(driver);
-    return this.#catalog.get(name) ?? this.#catalog.create({ name, labels, options, containerId }, signal);
+    const existing = this.#catalog.get(name);
+    if (existing !== undefined) {
+      checkSameDriver(existing.record, driver);
+      // The plugin may have lost it, or it was removed through another node.
+      if (isPlugin(driver)) await (await this.#catalog.backends.of(existing.record)).create(existing, signal);
+      return existing;
+    }
+    const fields = { name, labels, options, containerId };
+    if (isPlugin(driver)) {
+      checkDriverOptions(driver, options);
+      return this.#catalog.create({ ...fields, driver }, signal);
+    }
+    const isOnlyNamed = driver === "" && Object.keys(options).length === 0 && Object.keys(labels).length === 0;
+    const owner = isOnlyNamed ? await this.plugins?.ownerOf(name, signal) : undefined;
+    return this.#catalog.create(owner === undefined ? fields : { ...fields, driver: owner }, signal);
   }
 
   async #removeVolume(volume: StoredVolume, signal: AbortSignal): Promise<void> {
@@ -333,33 +361,9 @@ export class LocalVolumes {
   }
 }
 
-/** Driver options can make a volume any path of the host. */
-function checkStack({ driver, labels, name, options }: VolumeRecord, stack: string): void {
-  const isOwn = labels[STACK_LABEL] === stack;
-  if (isOwn && driver === undefined && hasOnlySizedOptions(options)) return;
-  const problem = isOwn
-    ? driver === undefined
-      ? "has driver options"
-      : `belongs to plugin ${driver}`
-    : `does not belong to stack ${stack}`;
-  throw new SwarmError(
-    "PermissionDenied",
-    `volume ${name} exists on this node and ${problem}: use another name, or deploy again with the grant volume=${name}`,
-  );
-}
-
-function anonymous<T extends VolumeRequest>(request: T, name: string): T {
-  return { ...request, name, labels: { ...request.labels, [ANONYMOUS_LABEL]: "" } };
-}
-
 /** Lists exited containers only if no running container uses the volume. */
 function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
   const running = users.filter(({ hasEnded }) => !hasEnded).map(({ task }) => task);
   const tasks = running.length > 0 ? running : users.map(({ task }) => `${task}, ended`);
   return new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${tasks.join(", ")}]`);
-}
-
-/** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
-export function anonymousVolumeName(containerId: string, target: string): string {
-  return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
 }

@@ -15,6 +15,8 @@ export interface VolumeRecord {
   readonly containerId: string;
   /** The plugin that stores it. Absent for the local driver. */
   readonly driver?: string;
+  /** Where the plugin last mounted it. */
+  readonly mountpoint?: string;
   /** Absent until the volume is first sealed, activated or retired. Read it with `copyOf`. */
   readonly copy?: CopyState;
 }

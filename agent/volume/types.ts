@@ -54,6 +54,9 @@ export interface VolumeBackend {
   readonly create: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Makes `_data` usable, for each container that is created. The copy is active. */
   readonly mount: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Returns a directory that this container mounts instead of `_data`. */
+  readonly mountFor?: (volume: StoredVolume, containerId: string, signal: AbortSignal) => Promise<string>;
+  readonly unmountFor?: (volume: StoredVolume, containerId: string, signal: AbortSignal) => Promise<void>;
   /** No container needs `_data` any more. Also called at startup for each unused volume. */
   readonly unmount: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Gives up every mount and device, but no data, before the directory is renamed or deleted. Also for staged copies. */

@@ -25,6 +25,7 @@ import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "./metrics/addr
 import { parseAddressPools, parseBip } from "./network-options.ts";
 
 const CDI_SPEC_DIRS: readonly string[] = ["/etc/cdi", "/var/run/cdi"];
+const PLUGIN_DIRS: readonly string[] = ["/run/docker/plugins", "/etc/docker/plugins", "/usr/lib/docker/plugins"];
 
 export interface DaemonOptions {
   readonly stateDir: string;
@@ -58,6 +59,8 @@ export interface DaemonOptions {
   readonly defaultUlimits: readonly Ulimit[];
   /** In rising order of precedence. */
   readonly cdiSpecDirs: readonly string[];
+  /** In falling order of precedence. */
+  readonly pluginDirs: readonly string[];
   /** Undefined for the bundled HAProxy. */
   readonly haproxyPath: string | undefined;
   /** URLs with a trailing slash. */
@@ -157,6 +160,12 @@ export function daemonCommand(): Command {
       [],
     )
     .option(
+      "--plugin-dir <directory>",
+      `Directory of volume plugin sockets and .spec files (default ${PLUGIN_DIRS.join(", ")})`,
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
+    .option(
       "--default-ulimit <ulimit>",
       "Default ulimit for containers (NAME=SOFT[:HARD]; nofile defaults to 1024 and the daemon's hard limit)",
       (value: string, all: string[]) => [...all, value],
@@ -209,6 +218,7 @@ function optionsOf(command: Command): DaemonOptions {
     defaultAddressPool: readonly string[];
     cgroupParent: string;
     cdiSpecDir: string[];
+    pluginDir: string[];
     label: readonly string[];
     nodeGenericResource: readonly string[];
     defaultUlimit: readonly string[];
@@ -222,6 +232,7 @@ function optionsOf(command: Command): DaemonOptions {
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
   const socket = given.socket ?? `${runDir}/tsswarmd.sock`;
   const cdiSpecDirs = given.cdiSpecDir.length > 0 ? given.cdiSpecDir : CDI_SPEC_DIRS;
+  const pluginDirs = given.pluginDir.length > 0 ? given.pluginDir : PLUGIN_DIRS;
   const haproxyPath = given.haproxy === "" ? undefined : given.haproxy;
   for (const [flag, path] of [
     ...Object.entries({
@@ -232,6 +243,7 @@ function optionsOf(command: Command): DaemonOptions {
     }),
     ...(haproxyPath === undefined ? [] : [["--haproxy", haproxyPath] as const]),
     ...cdiSpecDirs.map((dir) => ["--cdi-spec-dir", dir] as const),
+    ...pluginDirs.map((dir) => ["--plugin-dir", dir] as const),
   ]) {
     if (!isAbsolute(path)) throw new SwarmError("InvalidArgument", `${flag} ${path} must be an absolute path`);
   }
@@ -245,7 +257,7 @@ function optionsOf(command: Command): DaemonOptions {
     buildCacheBytes: given.buildCacheSize,
     imageCleaning: parseGcThresholds(given.imageGcHighThreshold, given.imageGcLowThreshold),
   };
-  const containers = { cgroupParent, labels, genericResources, defaultUlimits, cdiSpecDirs };
+  const containers = { cgroupParent, labels, genericResources, defaultUlimits, cdiSpecDirs, pluginDirs };
   return {
     stateDir,
     runDir,

@@ -35,6 +35,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
       ...["--state-dir", paths.stateDir],
       ...["--run-dir", paths.runDir],
       ...["--socket", paths.socket],
+      ...["--plugin-dir", `${paths.runDir}/plugins`],
       ...["--cgroup-parent", paths.cgroupParent],
       ...(lab.topology === undefined ? ["--advertise-addr", node.address] : []),
       ...["--insecure-registry", LAB_NETWORK],

@@ -10,6 +10,7 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
+import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
@@ -17,6 +18,7 @@ import {
   rejectedByAffinity,
   rejectedByBtrfs,
   rejectedByConstraint,
+  rejectedByDriver,
   rejectedByImage,
   rejectedByLevel,
   rejectedByOwner,
@@ -53,6 +55,7 @@ export function filtersFor({ task, placement, returnsTo }: PlacementRequest): re
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
     btrfs(task),
+    volumeDrivers(task),
     resources(task),
     ports(task),
     maxReplicas(task, placement.maxReplicasPerNode),
@@ -168,6 +171,18 @@ function btrfs({ spec }: NormalizedTask): Filter | undefined {
 /** Whether the node can have volumes with a size. */
 export function hasBtrfs({ description }: NormalizedNode): boolean {
   return description.volumeSupport?.btrfs === true;
+}
+
+function volumeDrivers({ spec }: NormalizedTask): Filter | undefined {
+  const drivers = [...new Set(spec.container.mounts.map(({ volumeDriver }) => volumeDriver).filter(isPlugin))];
+  if (drivers.length === 0) return undefined;
+  const missing = ({ description }: NormalizedNode): readonly string[] =>
+    drivers.filter((driver) => description.volumeSupport?.drivers.includes(driver) !== true);
+  return {
+    accepts: ({ node }) => missing(node).length === 0,
+    reason: (count) => `missing plugin on ${nodes(count)}`,
+    refusals: ({ node }) => missing(node).map((driver) => rejectedByDriver(node, driver)),
+  };
 }
 
 function resources(task: NormalizedTask): Filter {

@@ -11,6 +11,7 @@ import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { printPort } from "../../proto/model/network/port.ts";
 import { taskName } from "../../proto/model/task/name.ts";
+import { PLUGIN_GUIDE } from "../../proto/model/volume/drivers.ts";
 import type { NodeLoad, Capacity } from "./node-load.ts";
 
 export interface Rejection {
@@ -54,6 +55,13 @@ export function rejectedByBtrfs(node: NormalizedNode, volume: string): Rejection
   return {
     message: `the size of volume ${volume} needs btrfs: the node does not support it`,
     remedy: `run "tsswarm doctor" on ${nodeName(node)}, and install what it names`,
+  };
+}
+
+export function rejectedByDriver(node: NormalizedNode, driver: string): Rejection {
+  return {
+    message: `the task needs volume plugin ${driver}: it is not running on the node`,
+    remedy: `start plugin ${driver} on ${nodeName(node)} (${PLUGIN_GUIDE})`,
   };
 }
 

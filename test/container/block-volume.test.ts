@@ -111,6 +111,7 @@ test("two tasks that end at once leave the device unmounted", async () => {
 test("a task has not ended until an unmount that failed has succeeded", async () => {
   let failures = 2;
   const flaky: ContainerVolumes = {
+    driverOf: (name) => volumes.driverOf(name),
     optionsOf: (name) => volumes.optionsOf(name),
     hold: (request, signal) => volumes.hold(request, signal),
     release: (id, signal) => (failures-- > 0 ? Promise.reject(new Error("no memory")) : volumes.release(id, signal)),

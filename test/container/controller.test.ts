@@ -28,6 +28,7 @@ let executor: ContainerExecutor;
 const live = new AbortController().signal;
 
 const noVolumes: ContainerVolumes = {
+  driverOf: () => undefined,
   optionsOf: () => undefined,
   hold: () => Promise.resolve([]),
   release: () => Promise.resolve(),

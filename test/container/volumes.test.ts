@@ -23,7 +23,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { LocalVolumes, type VolumeUse } from "../../agent/volume/local.ts";
+import { LocalVolumes } from "../../agent/volume/local.ts";
+import type { VolumeUse } from "../../agent/volume/request.ts";
 import { VolumeTool } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -229,7 +230,7 @@ test("a volume in use is not removed, also after a restart, and anonymous volume
   assert.equal(readFileSync(join(data, "file"), "utf8"), "kept");
   await again.remove("data", bound());
   await assert.rejects(again.remove("data", bound()), { code: "NotFound", message: "get data: no such volume" });
-  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".staged", ".tmp", ".users"]);
 });
 
 test("a volume on another file system is mounted while in use, and removing it never deletes the data", async () => {
@@ -307,7 +308,7 @@ test("an invalid volume name creates no directory", async () => {
     const made = volumes.create({ name, driver: "", labels: {}, options: {} }, bound());
     await assert.rejects(made, { code: "InvalidArgument" }, name);
   }
-  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".removed", ".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".removed", ".staged", ".tmp", ".users"]);
   const { name } = await volumes.create({ name: "", driver: "local", labels: {}, options: {} }, bound());
   assert.match(name, /^[0-9a-f]{64}$/);
   assert.ok(lstatSync(join(bed.base, "names", name, "_data")).isDirectory());

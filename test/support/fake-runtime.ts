@@ -109,6 +109,7 @@ export class FakeTaskHost {
         };
       },
       volumes: {
+        driverOf: () => undefined,
         optionsOf: () => undefined,
         hold: ({ containerId, uses }) => {
           this.holding.add(containerId);

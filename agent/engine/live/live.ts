@@ -282,7 +282,8 @@ export class LiveContainer {
     for (const network of networks) this.publishNetwork(actions.network, network);
     for (const { readOnly, source, target, type } of config.container.mounts) {
       if (type !== Mount_Type.VOLUME) continue;
-      const attributes = { container: id, driver: "local", destination: target, "read/write": String(!readOnly) };
+      const driver = this.#deps.volumes.driverOf(source) ?? "local";
+      const attributes = { container: id, driver, destination: target, "read/write": String(!readOnly) };
       this.#deps.events.publish({ type: "volume", action: actions.volume, id: source, attributes });
     }
   }

@@ -86,9 +86,9 @@ function ageOf({ replicaAgeMs }: ClusterVolume): string {
   return replicaAgeMs === undefined ? "" : printDuration(Math.ceil(replicaAgeMs / 1_000) * 1_000);
 }
 
-function rowOf({ homeOf, hostname, name, nodeId, sizeBytes, status, users }: ClusterVolume): Row {
+function rowOf({ driver, homeOf, hostname, name, nodeId, sizeBytes, status, users }: ClusterVolume): Row {
   return {
-    Driver: VOLUME_DRIVER,
+    Driver: driver || VOLUME_DRIVER,
     HomeOf: homeOf.join(","),
     Name: name,
     Node: hostname,

@@ -145,7 +145,7 @@ async function pruneVolumes(context: Context, options: PruneOptions): Promise<vo
   print(context, `Total reclaimed space: ${printDecimalBytes(await removeUnusedVolumes(context, options), 4)}`);
 }
 
-function volumeRow({ driver, labels, mountpoint, name }: Volume): Row {
+function volumeRow({ driver, labels, mountpoint, name, scope }: Volume): Row {
   return {
     Availability: UNKNOWN,
     Driver: driver,
@@ -154,7 +154,7 @@ function volumeRow({ driver, labels, mountpoint, name }: Volume): Row {
     Links: UNKNOWN,
     Mountpoint: mountpoint,
     Name: name,
-    Scope: "local",
+    Scope: scope || "local",
     Size: UNKNOWN,
     Status: UNKNOWN,
   };

@@ -3,7 +3,7 @@
 import type { Volume } from "../../../proto/gen/local.ts";
 import { type Json, isoTime } from "./value.ts";
 
-export function volumeJson({ createdAtMs, driver, labels, mountpoint, name, options }: Volume): Json {
+export function volumeJson({ createdAtMs, driver, labels, mountpoint, name, options, scope }: Volume): Json {
   return {
     CreatedAt: isoTime(createdAtMs),
     Driver: driver,
@@ -11,7 +11,7 @@ export function volumeJson({ createdAtMs, driver, labels, mountpoint, name, opti
     Mountpoint: mountpoint,
     Name: name,
     Options: orNull(options),
-    Scope: "local",
+    Scope: scope || "local",
   };
 }
 

@@ -6,7 +6,8 @@ import { Mount_Type, type Mount } from "../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { isTmpfsOption } from "../../../proto/model/volume/tmpfs.ts";
-import { checkVolumeDriver, checkVolumeName, volumeMount } from "../../../proto/model/volume/volume.ts";
+import { checkDriverOptions, checkVolumeDriver } from "../../../proto/model/volume/drivers.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import {
   type Field,
   checkEnum,
@@ -131,7 +132,7 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
     // A templated name is checked on the node, after expansion.
     if (source !== "" && !isTemplate(source)) checkVolumeName(source);
     checkVolumeDriver(volumeDriver);
-    volumeMount(volumeOptions);
+    checkDriverOptions(volumeDriver, volumeOptions);
   } catch (error) {
     throw fieldError(path, `mount ${target}: ${errorText(error)}`);
   }

@@ -55,7 +55,10 @@ function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): 
   return volumes.filter(
     compileFilters<ClusterVolume>(filters, {
       dangling: byBoolean(({ users }) => users.length === 0),
-      driver: (value) => () => value === VOLUME_DRIVER,
+      driver:
+        (value) =>
+        ({ driver }) =>
+          value === (driver || VOLUME_DRIVER),
       // Only the nodes know the labels, so they apply this filter.
       label: () => () => true,
       name: byPattern(volumes, ({ name }) => [name]),
@@ -119,6 +122,7 @@ function rowsOf(
       nodeId,
       hostname: node === undefined ? copy.hostname : nodeName(node),
       sizeBytes: live.get(nodeId)?.get(copy.name)?.sizeBytes,
+      driver: live.get(nodeId)?.get(copy.name)?.driver ?? "",
       users: usersOf(copy.name),
       homeOf: copy.homeOf,
       status: statusOf(view, copy, homed),

@@ -7,6 +7,7 @@ import { type Mount, Mount_Type, type MountedImage } from "../../../proto/gen/sp
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import { readsLabels, withServiceName } from "./names.ts";
@@ -39,7 +40,7 @@ const MOUNT_RULES: Rules<Mount> = {
   volumeNoCopy: "any",
   volumeLabels: checkStackLabel,
   volumeDriver: (driver, { review }) => {
-    if (driver !== "" && driver !== "local") review.adminOnly(`volume driver ${driver}`);
+    if (isPlugin(driver)) review.adminOnly(`volume driver ${driver}`);
   },
   volumeSubpath: "any",
   image: fields<MountedImage>({ subpath: "any", digest: "any", local: "any" }),

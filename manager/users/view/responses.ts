@@ -39,7 +39,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     maskOf<ListClusterVolumesResponse>()([], {
       volumes: each(
         maskOf<ClusterVolume>()(
-          ["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status", "replicaAgeMs"],
+          ["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status", "driver", "replicaAgeMs"],
           {},
         ),
       ),

@@ -24,4 +24,13 @@ export const BACKUPS: Feature = {
   otherwise: "refuse",
 };
 
-export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, VOLUME_JOBS, BACKUPS];
+const PLUGINS: Feature = {
+  level: 3,
+  what: "a volume plugin",
+  fields: [],
+  word: { list: "TaskSpec.container.mounts.volumeDriver", pattern: /^(?!(?:local)?$)/ },
+  otherwise: "refuse",
+  onNodes: true,
+};
+
+export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, PLUGINS, VOLUME_JOBS, BACKUPS];

@@ -61,6 +61,7 @@ export function hasOnlySizedOptions(options: Options): boolean {
 
 /** Whether the mount has no options, or only those of a volume with a size. */
 export function hasPlainStorage(mount: Mount): boolean {
+  if (!["", "local"].includes(mount.volumeDriver)) return false;
   return Object.keys(mount.volumeOptions).length === 0 || sizedOptionsOf(mount) !== undefined;
 }
 

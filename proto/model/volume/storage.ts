@@ -7,10 +7,11 @@ import type { NormalizedCluster, NormalizedServiceSpec } from "../objects.ts";
 import { isGlobal } from "../service/mode.ts";
 import { peakReplicas } from "../service/autoscale.ts";
 import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
+import { isPlugin } from "./drivers.ts";
 
 /**
  * - local: a named volume in a directory of the node.
- * - shared: a volume with a `device`, or a bind mount, which other nodes may also reach.
+ * - shared: a volume with a `device` or a plugin, or a bind mount, which other nodes may also reach.
  * - none: nothing that outlives the task.
  */
 export type StorageKind = "local" | "shared" | "none";
@@ -19,9 +20,10 @@ export type StorageKind = "local" | "shared" | "none";
 const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
 const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
 
-export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKind {
+export function storageKindOf({ source, type, volumeDriver, volumeOptions }: Mount): StorageKind {
   if (type === Mount_Type.TMPFS || type === Mount_Type.IMAGE) return "none";
   if (type === Mount_Type.BIND) return NOT_DATA.test(source) || isPerTask(source) ? "none" : "shared";
+  if (isPlugin(volumeDriver)) return source === "" || isPerTask(source) ? "none" : "shared";
   if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
   return source === "" || isPerTask(source) ? "none" : "local";
 }
@@ -31,9 +33,9 @@ export function dataMountsOf(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
 }
 
-/** NFS or CIFS: every node sees the same files. */
-export function isOnFileServer({ type, volumeOptions }: Mount): boolean {
-  return type === Mount_Type.VOLUME && FILE_SERVER_TYPES.test(volumeOptions["type"] ?? "");
+/** NFS, CIFS or a plugin: every node is expected to see the same files. */
+export function isOnFileServer({ type, volumeDriver, volumeOptions }: Mount): boolean {
+  return type === Mount_Type.VOLUME && (isPlugin(volumeDriver) || FILE_SERVER_TYPES.test(volumeOptions["type"] ?? ""));
 }
 
 export function isPerSlot({ source }: Mount): boolean {

@@ -4,7 +4,7 @@
 import { invalid } from "../../base/errors.ts";
 import { SIZED_OPTIONS, sizedOptions } from "./sized.ts";
 
-/** The only driver. */
+/** The built-in driver. */
 export const VOLUME_DRIVER = "local";
 
 /** Per node. */
@@ -69,12 +69,8 @@ export function checkVolumeName(name: string): void {
     throw invalid(`volume name ${shown}... is too long: the limit is ${NAME_LENGTH_MAX} characters`);
 }
 
-/** Throws InvalidArgument for an unknown driver. Empty means local. */
-export function checkVolumeDriver(driver: string): void {
-  if (driver !== "" && driver !== VOLUME_DRIVER)
-    throw invalid(
-      `volume driver ${JSON.stringify(driver)} not found: plugins are not supported; use the local driver, which can also mount file servers with its type, device and o options`,
-    );
+export function isVolumeName(name: string): boolean {
+  return NAME.test(name) && name.length <= NAME_LENGTH_MAX;
 }
 
 /**

@@ -117,9 +117,9 @@ export function mountsJson(
   const hidden = new Set(Object.keys(requested.tmpfs).map(cleanTarget));
   return mounts
     .filter(({ mount }) => !hidden.has(mount.target))
-    .map(({ mount, path }) => ({
+    .map(({ driver = "local", mount, path }) => ({
       ...(mount.type === Mount_Type.VOLUME
-        ? { Type: "volume", Name: mount.source, Driver: "local" }
+        ? { Type: "volume", Name: mount.source, Driver: driver }
         : { Type: mountTypeName(mount.type) }),
       ...(mount.type === Mount_Type.IMAGE ? { Name: mount.source, Source: "" } : { Source: path }),
       Destination: mount.target,

@@ -67,6 +67,10 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     ContainersPaused: paused.length,
     ContainersStopped: states.length - running.length - paused.length,
     ...BUILT_IN,
+    Plugins: {
+      ...BUILT_IN.Plugins,
+      Volume: [...BUILT_IN.Plugins.Volume, ...((await components.volumes.plugins?.drivers()) ?? [])],
+    },
     ...(await limitsJson(node)),
     // The addresses of mirrors and proxies can hold credentials.
     ...(limitedUser(request) === undefined && registriesJson(components.registries.options)),

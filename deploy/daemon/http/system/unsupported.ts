@@ -1,6 +1,7 @@
 // Docker features that tsswarm lacks. Lists are empty so that `docker system prune` and `docker inspect` work. Other
 // routes return 501 with an alternative.
 
+import { NO_MANAGED_PLUGINS } from "../../../../proto/model/volume/drivers.ts";
 import { json } from "../server/response.ts";
 import type { Route, Routes } from "../route.ts";
 
@@ -8,10 +9,10 @@ function notImplemented(message: string): Route {
   return () => json({ message }, 501);
 }
 
-const plugins = notImplemented("plugins are not supported: tsswarm's volume, network and log drivers are built in");
+const plugins = notImplemented(NO_MANAGED_PLUGINS);
 const checkpoints = notImplemented("container checkpoints are not supported");
 const locking = notImplemented("autolock is not supported, so there is no unlock key and nothing to unlock");
-const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found` }, 404);
+const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found: ${NO_MANAGED_PLUGINS}` }, 404);
 
 export const UNSUPPORTED_ROUTES: Routes = {
   "POST /build/cancel": notImplemented("to cancel a build, close the connection of its request"),

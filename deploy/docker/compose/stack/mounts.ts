@@ -4,7 +4,7 @@
 import { posix } from "node:path";
 import { Mount, Mount_Type, MountedImage } from "../../../../proto/gen/specs.ts";
 import { isTmpfsOption, parseTmpfs } from "../../../../proto/model/volume/tmpfs.ts";
-import { checkVolumeDriver, volumeMount } from "../../../../proto/model/volume/volume.ts";
+import { checkDriverOptions, checkVolumeDriver } from "../../../../proto/model/volume/drivers.ts";
 import { type SourceLocation, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import type { Service, ServiceMount } from "../types.ts";
 import { type StackScope, choice, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
@@ -62,7 +62,9 @@ function namedVolume({ source: key = "", volume }: ServiceMount, scope: StackSco
   if (declared.external === true) return { source };
   const { driver: volumeDriver = "", driver_opts: volumeOptions = {} } = declared;
   withErrorContext(locationOf(declared, "driver"), `volume ${key}`, () => checkVolumeDriver(volumeDriver));
-  withErrorContext(locationOf(declared, "driver_opts"), `volume ${key}`, () => volumeMount(volumeOptions));
+  withErrorContext(locationOf(declared, "driver_opts"), `volume ${key}`, () =>
+    checkDriverOptions(volumeDriver, volumeOptions),
+  );
   warnIgnored(scope, declared, { "x-cluster-spec": "volumes are local to each node" });
   return {
     source,

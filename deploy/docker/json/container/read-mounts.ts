@@ -3,8 +3,9 @@
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { checkVolumeDriver, isPlugin } from "../../../../proto/model/volume/drivers.ts";
 import { checkTmpfsOptions, parseTmpfs } from "../../../../proto/model/volume/tmpfs.ts";
-import { checkVolumeDriver, checkVolumeName } from "../../../../proto/model/volume/volume.ts";
+import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { Fields } from "../fields.ts";
 import { readMount } from "../mount.ts";
 
@@ -15,9 +16,12 @@ const MODE_WORDS = [/^r[ow]$/, PROPAGATION, /^nocopy$/, /^[zZ]$/, /^(consistent|
 
 export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly tmpfsOptions: Record<string, string> } {
   const host = body.object("HostConfig");
-  checkVolumeDriver(host.string("VolumeDriver"));
+  const volumeDriver = host.string("VolumeDriver");
+  checkVolumeDriver(volumeDriver);
+  const withDriver = (mount: Mount): Mount =>
+    mount.type === VOLUME && isPlugin(volumeDriver) ? { ...mount, volumeDriver } : mount;
   const requested = [
-    ...host.strings("Binds").map(parseBind),
+    ...host.strings("Binds").map(parseBind).map(withDriver),
     ...host.objects("Mounts").map(readMount),
     ...Object.entries(host.stringMap("Tmpfs")).map(([target, options]) => parseTmpfs({ target, options })),
   ];
@@ -33,7 +37,7 @@ export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly t
     if (mount.tmpfsOptions.length > 0) tmpfsOptions[target] = mount.tmpfsOptions.join(",");
   }
   for (const target of Object.keys(body.object("Volumes").json).map(cleanTarget))
-    if (!mounts.has(target)) mounts.set(target, Mount.create({ type: VOLUME, target }));
+    if (!mounts.has(target)) mounts.set(target, withDriver(Mount.create({ type: VOLUME, target })));
   return { mounts: [...mounts.values()], tmpfsOptions };
 }
 

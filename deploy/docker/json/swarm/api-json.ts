@@ -29,7 +29,7 @@ import { apiSpecJson, apiTaskSpecJson, withInsertedDefaults } from "./api-spec.t
 import type { DockerForm } from "./docker-form.ts";
 import { mergeJson, withValueAt } from "./json-paths.ts";
 
-const PLUGINS: Json = Object.entries({
+const PLUGINS: readonly Json[] = Object.entries({
   Log: LOG_DRIVERS,
   Network: [BRIDGE_DRIVER, HOST_DRIVER, MACVLAN_DRIVER, NULL_DRIVER, OVERLAY_DRIVER],
   Volume: [VOLUME_DRIVER],
@@ -144,5 +144,8 @@ function ipamJson(ipam: readonly IpamConfig[]): Json {
 
 /** `tlsInfo` is the same for every node, because the cluster's root certificate never changes. */
 export function apiNodeJson(node: NormalizedNode, tlsInfo: Json): Json {
-  return mergeJson(nodeJson(node), { Description: { Engine: { Plugins: PLUGINS }, TLSInfo: tlsInfo } });
+  const drivers = (node.description.volumeSupport?.drivers ?? []).map((Name) => ({ Type: "Volume", Name }));
+  return mergeJson(nodeJson(node), {
+    Description: { Engine: { Plugins: [...PLUGINS, ...drivers] }, TLSInfo: tlsInfo },
+  });
 }

@@ -136,7 +136,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [mount({ type: Mount_Type.TMPFS }), /a tmpfs has no source/],
   [mount({ type: Mount_Type.VOLUME }), /mount \/data: "\/src" includes invalid characters .* use type=bind/],
   [mount({ type: Mount_Type.VOLUME, source: "", readOnly: true }), /ReadOnly mode when using anonymous volumes/],
-  [mount({ type: Mount_Type.VOLUME, source: "ab", volumeDriver: "x" }), /volume driver "x" not found/],
+  [mount({ type: Mount_Type.VOLUME, source: "ab", volumeDriver: "x/y" }), /volume driver "x\/y": managed plugins/],
   [
     mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { size: "1m" } }),
     /invalid option size "1m": .*from 128MiB to 15TiB/,

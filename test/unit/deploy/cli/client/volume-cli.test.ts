@@ -101,7 +101,10 @@ test("creates, lists, inspects and removes volumes with docker's output", async 
   });
   assert.deepEqual(await run(["rm", "--force", "nope"]), { out: "nope\n", err: "", code: 0 });
   await volumes.forget("c", signal);
-  await assert.rejects(run(["create", "--driver", "rexray", "x1"]), /volume driver "rexray" not found/);
+  await assert.rejects(
+    run(["create", "--driver", "rexray/ebs", "x1"]),
+    /"rexray\/ebs": managed plugins are not supported/,
+  );
   await assert.rejects(run(["create", "--name", "a1", "b1"]), /cannot specify a volume name through both/);
   await assert.rejects(run(["ls", "--filter", "size=1"]), /valid filters are dangling, driver, label, name/);
 });

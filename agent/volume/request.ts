@@ -1,0 +1,67 @@
+// What callers request of a node's volumes, and the checks of an existing volume against a request.
+
+import { createHash } from "node:crypto";
+import type { ImageDirectory } from "../../native/index.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
+import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
+import { ANONYMOUS_LABEL, type VolumeRecord } from "./record.ts";
+
+export interface VolumeRequest {
+  /** Empty for an anonymous volume. */
+  readonly name: string;
+  /** Empty means that of an existing volume, or else "local". */
+  readonly driver: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly options: Readonly<Record<string, string>>;
+}
+
+export interface VolumeUse extends VolumeRequest {
+  /** The path in the container. */
+  readonly target: string;
+  /** The directory in the volume that is mounted. Empty or absent for all of it. */
+  readonly subpath?: string;
+  /** The stack that the volume must belong to, without driver options. A new volume gets its label. */
+  readonly stack?: string | undefined;
+  /** The image directory from which that directory is populated if it is empty. */
+  readonly image: ImageDirectory | undefined;
+}
+
+export interface HoldRequest {
+  readonly containerId: string;
+  /** The display name. */
+  readonly task: string;
+  readonly uses: readonly VolumeUse[];
+  /** Names of volumes that must already exist, unless they were removed on request. */
+  readonly required?: readonly string[] | undefined;
+}
+
+/** Driver options can make a volume any path of the host. */
+export function checkStack({ driver, labels, name, options }: VolumeRecord, stack: string): void {
+  const isOwn = labels[STACK_LABEL] === stack;
+  if (isOwn && driver === undefined && hasOnlySizedOptions(options)) return;
+  const storage = driver === undefined ? "has driver options" : `belongs to plugin ${driver}`;
+  throw new SwarmError(
+    "PermissionDenied",
+    `volume ${name} exists on this node and ${isOwn ? storage : `does not belong to stack ${stack}`}: use another name, or deploy again with the grant volume=${name}`,
+  );
+}
+
+/** Using another driver's volume would put the data where nobody expects it. Empty accepts any driver. */
+export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, requested: string): void {
+  if (requested === "" || requested === driver) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm ${name}"`,
+  );
+}
+
+export function anonymous<T extends VolumeRequest>(request: T, name: string): T {
+  return { ...request, name, labels: { ...request.labels, [ANONYMOUS_LABEL]: "" } };
+}
+
+/** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
+export function anonymousVolumeName(containerId: string, target: string): string {
+  return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
+}
