@@ -59,7 +59,7 @@ export function hasOnlySizedOptions(options: Options): boolean {
   return Object.keys(options).every((key) => SIZED_OPTIONS.includes(key));
 }
 
-/** Whether the mount has no options, or only those of a volume with a size. */
+/** Whether the mount has no plugin and no options, or only those of a volume with a size. */
 export function hasPlainStorage(mount: Mount): boolean {
   if (!["", "local"].includes(mount.volumeDriver)) return false;
   return Object.keys(mount.volumeOptions).length === 0 || sizedOptionsOf(mount) !== undefined;
