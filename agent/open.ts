@@ -21,6 +21,7 @@ import type { AddressPool, GenericResource, RegistryLogin, Ulimit } from "../pro
 import { parseImageReference } from "../proto/model/image/reference.ts";
 import type { ImageRights } from "../proto/model/users/images.ts";
 import type { ReservedPort } from "../proto/model/network/reserved-ports.ts";
+import type { Repositories } from "../proto/model/volume/repository.ts";
 import { RedisSink } from "./redis/sink.ts";
 import { CacheRecords } from "./builder/cache/records.ts";
 import { openBuilder } from "./builder/open.ts";
@@ -74,6 +75,7 @@ import { VolumeJobs } from "./volume/jobs/jobs.ts";
 import { LocalVolumes } from "./volume/local.ts";
 import { VolumePlugins } from "./volume/plugins/plugins.ts";
 import { VolumeReporter } from "./volume/reporter.ts";
+import { lazyRestic } from "./volume/restic/lazy.ts";
 
 /** The MTU between nodes, unless the cluster sets one. */
 const ETHERNET_MTU = 1_500;
@@ -128,6 +130,8 @@ export interface AgentComponents {
   /** The sink for the cluster's Redis. */
   readonly redis: RedisSink;
   readonly logs: ContainerLogs;
+  /** The restic repositories of backup destinations. */
+  readonly repositories: Repositories;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
   readonly volumeJobs: VolumeJobs;
@@ -303,6 +307,8 @@ export async function openAgentComponents(
     onChange: ({ action, driver, name }) =>
       events.publish({ type: "volume", action, id: name, attributes: { driver } }),
   });
+  const { environment } = options.registries;
+  const { repositories } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
   const endedRuns = new ExitedRuns(clock);
   const cgroups = openCgroups();
   const memoryWarning = cgroups.limitsMemory ? undefined : NO_MEMORY_CONTROLLER;
@@ -397,6 +403,7 @@ export async function openAgentComponents(
     restrictImages: (rights) => new RestrictedImages({ ...lookups, untrusted, hostCredentials }, rights),
     transfers,
     registries,
+    repositories,
     volumes,
     volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),

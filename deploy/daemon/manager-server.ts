@@ -137,6 +137,7 @@ export function managerOptions(
     postWebhook: webhookPoster(clock, environment),
     acmeHttp: acmeRequester(clock, environment),
     redis: options.components.redis,
+    repositories: options.components.repositories,
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,
     random,

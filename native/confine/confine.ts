@@ -8,6 +8,7 @@ import { Duplex, type Readable, type Writable } from "node:stream";
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { defaultVolumePath } from "../binaries.ts";
+import { type ProcessIo, programIo } from "./io.ts";
 import { type ConfinedProgram, capabilityMask, mountArguments, systemCallFilter } from "./policy.ts";
 
 export interface ConfinedExit {
@@ -30,6 +31,8 @@ export interface ConfinedProcess {
   readonly exited: Promise<ConfinedExit>;
   /** Sends SIGINT, so that the program can clean up. An abort kills it at once. */
   readonly interrupt: () => void;
+  /** What the program has read and written so far. Undefined if it is not running, or the kernel does not count. */
+  readonly io: () => ProcessIo | undefined;
 }
 
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -52,7 +55,7 @@ export function startConfined(program: ConfinedProgram, signal: AbortSignal): Co
   const settings = [String(process.pid), flags, String(capabilityMask(program)), cwd];
   const filter = Buffer.from(systemCallFilter(program)).toString("hex");
   const child = spawn(defaultVolumePath(), ["confine", ...settings, ...mountArguments(program), "--", path, ...args], {
-    env: { PATH, HOME: "/tmp", LC_ALL: "C", ...env, TSSWARM_SECCOMP: filter },
+    env: { PATH, HOME: "/tmp", LC_ALL: "C", ...env, TSSWARM_SECCOMP: filter, TSSWARM_HOSTNAME: program.hostname },
     stdio: ["pipe", "pipe", "pipe", channel ? "pipe" : "ignore"],
     // In its own session, it has no terminal and gets none of a terminal's signals.
     detached: true,
@@ -92,5 +95,6 @@ export function startConfined(program: ConfinedProgram, signal: AbortSignal): Co
     channel: third instanceof Duplex ? third : undefined,
     exited,
     interrupt: () => void child.kill("SIGINT"),
+    io: () => (child.exitCode === null && child.signalCode === null ? programIo(child.pid) : undefined),
   };
 }

@@ -23,6 +23,8 @@ export interface ConfinedProgram {
   readonly cwd?: string;
   /** Share the host's network, name resolution and certificate authorities. */
   readonly network?: boolean;
+  /** Defaults to the host's. */
+  readonly hostname?: string;
   readonly lowPriority?: boolean;
   /** Allow chroot and every ioctl, as btrfs needs. These reach the entire file system that a mount belongs to. */
   readonly fileSystemControl?: boolean;

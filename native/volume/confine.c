@@ -24,6 +24,7 @@
 
 #define NOT_STARTED 125
 #define FILTER_VARIABLE "TSSWARM_SECCOMP"
+#define HOSTNAME_VARIABLE "TSSWARM_HOSTNAME"
 #define FILTER_BYTES_MAX 32768
 #define LOW_NICENESS 10
 /* The lowest best-effort level. The idle class could starve the program forever. */
@@ -103,6 +104,9 @@ static int run_init(char **args, int parent, const sigset_t *signals) {
         return failed("reading the arguments");
     if (unshare(CLONE_NEWNS | CLONE_NEWIPC | (strchr(args[1], 'n') == NULL ? CLONE_NEWNET : 0)) < 0)
         return failed("creating namespaces");
+    const char *hostname = getenv(HOSTNAME_VARIABLE);
+    if (hostname != NULL && (unshare(CLONE_NEWUTS) < 0 || sethostname(hostname, strlen(hostname)) < 0))
+        return failed("setting the host name");
     if (confine_root(args + 4, count, &err) < 0)
         return not_started(&err);
     pid_t child = fork();

@@ -1,6 +1,6 @@
 // What the leader needs from a restic repository. The daemon gives the manager an implementation.
 
-import { isSwarmError } from "../../base/errors.ts";
+import { invalid, isSwarmError } from "../../base/errors.ts";
 import type { BackupRepository, BackupRetention } from "../../gen/backup-specs.ts";
 
 /** One backup. Every node can write to the repository, so the text is validated but not authenticated. */
@@ -15,6 +15,7 @@ export interface StoredBackup {
   readonly stack: string;
   /** The host name of the node that made it. */
   readonly node: string;
+  /** Set only for the cluster's state. */
   readonly clusterId: string;
   /** As in BackupRepository. */
   readonly series: string;
@@ -80,4 +81,17 @@ export const REPOSITORY_BUSY: Readonly<Record<string, string>> = { repository: "
 /** Whether the call failed only because of another process's lock, so that it can be repeated later. */
 export function isRepositoryBusy(error: unknown): boolean {
   return isSwarmError(error, "Unavailable") && error.details["repository"] === REPOSITORY_BUSY["repository"];
+}
+
+/** restic trims a password that it reads from a file, and the operator's file must also work with plain restic. */
+export function withPassphrase(repository: BackupRepository, passphrase: string): BackupRepository {
+  return { ...repository, password: passphrase.trim() };
+}
+
+/** Returns a rejection handler for calls that use the operator's passphrase instead of the nodes' key. */
+export function wrongPassphrase({ url }: BackupRepository): (error: unknown) => never {
+  return (error) => {
+    if (!isSwarmError(error) || error.details["repository"] !== "wrong password") throw error;
+    throw invalid(`repository ${url}: the passphrase is wrong; use the one that the repository was created with`);
+  };
 }

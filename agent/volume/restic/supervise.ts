@@ -1,0 +1,84 @@
+// Watches one restic process. To stop it, it is first interrupted, so that it can remove its lock.
+
+import type { ConfinedExit, ConfinedProcess } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { printDuration } from "../../../proto/base/units.ts";
+
+const POLL_MS = 1_000;
+const INTERRUPT_MS = 3_000;
+/** More than retries, status lines and lock refreshes add up to during a stall. */
+const PROGRESS_BYTES_MIN = 2 ** 20;
+/** From 0.17, restic retries this for 15 minutes, even with wrong credentials. */
+const OPEN_FAILED = "Stat(<config/>) returned error";
+const OPEN_ATTEMPTS_MAX = 3;
+const STDERR_CHARS_MAX = 4_096;
+
+export type Limits = { readonly totalMs: number } | { readonly stallMs: number };
+
+export interface Supervision {
+  readonly clock: Clock;
+  readonly limits: Limits;
+  readonly input: string | undefined;
+  readonly onOutput: (chunk: Buffer) => void;
+  readonly onWritten: ((bytes: number) => void) | undefined;
+  /** Creates the error for a process that is stopped. `why` applies unless its error output names a cause. */
+  readonly failure: (stopped: { readonly why: string; readonly stderr: string }) => Error;
+}
+
+/** Settles only after the process has exited. */
+export async function supervise(
+  start: (kill: AbortSignal) => ConfinedProcess,
+  { clock, input, limits, onOutput, onWritten, failure }: Supervision,
+  signal: AbortSignal,
+): Promise<ConfinedExit> {
+  signal.throwIfAborted();
+  const kill = new AbortController();
+  const child = start(kill.signal);
+  let stopped: { readonly reason: unknown } | undefined;
+  let cancelTimer: () => void;
+  const stop = (reason: unknown): void => {
+    if (stopped !== undefined) return;
+    stopped = { reason };
+    child.interrupt();
+    cancelTimer();
+    cancelTimer = clock.after(INTERRUPT_MS, () => kill.abort(reason));
+  };
+  let stderr = "";
+  child.stderr.on("data", (text: string) => {
+    stderr = (stderr + text).slice(-STDERR_CHARS_MAX);
+    if (stderr.split(OPEN_FAILED).length > OPEN_ATTEMPTS_MAX) stop(failure({ why: "restic cannot open it", stderr }));
+  });
+  let mark = { atMs: clock.monotonicMs(), bytes: 0 };
+  const poll = (): void => {
+    cancelTimer = clock.after(POLL_MS, poll);
+    const io = child.io();
+    if (io !== undefined) onWritten?.(io.writtenBytes);
+    // Without counters, a stall cannot be told from work.
+    const bytes = io === undefined ? undefined : io.readBytes + io.writtenBytes;
+    if ("stallMs" in limits && (bytes === undefined || bytes - mark.bytes >= PROGRESS_BYTES_MIN))
+      mark = { atMs: clock.monotonicMs(), bytes: bytes ?? mark.bytes };
+    const [ms, what] = "stallMs" in limits ? [limits.stallMs, "made no progress for"] : [limits.totalMs, "took over"];
+    if (clock.monotonicMs() - mark.atMs >= ms) stop(failure({ why: `restic ${what} ${printDuration(ms)}`, stderr }));
+  };
+  cancelTimer = clock.after(POLL_MS, poll);
+  const onAbort = (): void => stop(signal.reason);
+  signal.addEventListener("abort", onAbort, { once: true });
+  const drained = new Promise((resolve) => child.stdout.on("close", resolve));
+  child.stdout.on("data", (chunk: Buffer) => {
+    try {
+      if (stopped === undefined) onOutput(chunk);
+    } catch (error) {
+      stop(error);
+    }
+  });
+  child.stdin.end(input);
+  try {
+    const exit = await child.exited;
+    await drained;
+    if (stopped !== undefined) throw stopped.reason;
+    return exit;
+  } finally {
+    cancelTimer();
+    signal.removeEventListener("abort", onAbort);
+  }
+}

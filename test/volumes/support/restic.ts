@@ -1,0 +1,58 @@
+// The restic wrapper on a temporary directory, and plain restic to check its work.
+
+import { execFile, execFileSync } from "node:child_process";
+import { createCipheriv, createHash } from "node:crypto";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { promisify } from "node:util";
+import { resticRepositories } from "../../../agent/volume/restic/repositories.ts";
+import { Restic, type ResticOptions } from "../../../agent/volume/restic/restic.ts";
+import { systemClock } from "../../../proto/base/clock.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import { BackupRepository } from "../../../proto/gen/backup-specs.ts";
+import type { Repositories } from "../../../proto/model/volume/repository.ts";
+
+export const PASSPHRASE = "correct horse battery staple";
+
+export interface ResticRig {
+  readonly dir: string;
+  readonly restic: Restic;
+  readonly repositories: Repositories;
+  /** An empty directory. */
+  readonly location: BackupRepository;
+  /** Runs plain restic on `location` with the passphrase. */
+  readonly plain: (...args: string[]) => Promise<string>;
+  readonly plainEnv: NodeJS.ProcessEnv;
+}
+
+export function resticRig(t: TestContext, options: Partial<ResticOptions> = {}): ResticRig {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-restic-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const url = join(dir, "repository");
+  mkdirSync(url);
+  const defaults = { dir: join(dir, "restic"), environment: {}, clock: systemClock, random: systemRandom };
+  const restic = new Restic({ ...defaults, ...options });
+  const env = { PATH: process.env["PATH"], HOME: dir, RESTIC_REPOSITORY: url, RESTIC_PASSWORD: PASSPHRASE };
+  return {
+    ...{ dir, restic, repositories: resticRepositories(restic), location: BackupRepository.create({ url }) },
+    plain: async (...args) => (await promisify(execFile)("restic", args, { env })).stdout,
+    plainEnv: env,
+  };
+}
+
+/** Leaves an exclusive lock as a killed restic would, in restic's documented format, and returns its path. */
+export function writeLock(url: string, masterKeyJson: string, atMs: number): string {
+  const { encrypt, mac } = JSON.parse(masterKeyJson) as { encrypt: string; mac: { k: string; r: string } };
+  const nonce = Buffer.alloc(16, 7);
+  const lock = JSON.stringify({ time: new Date(atMs).toISOString(), exclusive: true, hostname: "dead", pid: 2 });
+  const data = createCipheriv("aes-256-ctr", Buffer.from(encrypt, "base64"), nonce).update(lock);
+  const pad = createCipheriv("aes-128-ecb", Buffer.from(mac.k, "base64"), null).update(nonce);
+  const key = Buffer.concat([Buffer.from(mac.r, "base64"), pad]).toString("hex");
+  const tag = execFileSync("openssl", ["mac", "-macopt", `hexkey:${key}`, "-binary", "POLY1305"], { input: data });
+  const file = Buffer.concat([nonce, data, tag]);
+  const path = join(url, "locks", createHash("sha256").update(file).digest("hex"));
+  writeFileSync(path, file);
+  return path;
+}
