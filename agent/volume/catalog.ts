@@ -133,6 +133,11 @@ export class VolumeCatalog {
     } catch (error) {
       throw creationError(error, path);
     }
+    await backend.open?.({ record, path }, signal).catch(async (error: unknown) => {
+      await backend.detach({ record, path }, new AbortController().signal);
+      await this.discard(path);
+      throw error;
+    });
     return this.adopt(record);
   }
 

@@ -105,10 +105,13 @@ export class LocalCopies implements VolumeCopies {
       await this.#catalog.reread(name);
       const existing = this.#catalog.get(name);
       if (existing !== undefined && isActivated(existing.record, work)) return;
-      if (work.stagedId === "") return this.#activateExisting(name, copy, signal);
-      await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
-        staged.inPlace ? this.#activateExisting(name, copy, signal) : this.#install(staged, { copy, work }, signal),
-      );
+      if (work.stagedId === "") await this.#activateExisting(name, copy, signal);
+      else
+        await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
+          staged.inPlace ? this.#activateExisting(name, copy, signal) : this.#install(staged, { copy, work }, signal),
+        );
+      const volume = this.find(name);
+      await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
     };
     return this.#catalog.withLock(name, activate, signal);
   }

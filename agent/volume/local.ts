@@ -10,6 +10,7 @@ import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
+import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
@@ -55,12 +56,14 @@ export class LocalVolumes {
   readonly #catalog: VolumeCatalog;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
+  #sized: Promise<SizedVolumes> | undefined;
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
     this.#content = new VolumeContent({ tool: new VolumeTool(options), clock: options.clock });
     const { plugins } = options;
     const loaders: BackendLoaders = {
+      sized: () => this.sized(),
       ...options.backends,
       ...(plugins && { plugin: async () => new (await import("./plugins/backend.ts")).PluginBackend(plugins) }),
     };
@@ -76,6 +79,12 @@ export class LocalVolumes {
   async open(): Promise<void> {
     await this.#catalog.open(() => this.staging.open());
     await this.#users.open();
+  }
+
+  /** The backend of volumes with a size, which is loaded on first use. */
+  sized(): Promise<SizedVolumes> {
+    const deps = { ...this.#options, copies: this.copies, staging: this.staging };
+    return (this.#sized ??= import("./btrfs/sized-volumes.ts").then((btrfs) => new btrfs.SizedVolumes(deps)));
   }
 
   rescan(signal: AbortSignal): Promise<void> {
@@ -217,12 +226,15 @@ export class LocalVolumes {
   }
 
   /**
-   * Unmounts volumes that the previous daemon had mounted for a copy or an export. Call it once all users are known.
+   * Unmounts volumes that the previous daemon had mounted for a copy or an export, and mounts those that have a size.
+   * Call it once all users are known.
    */
   async unmountUnused(signal: AbortSignal): Promise<void> {
     const mounted = this.#catalog.all().filter((record) => kindOf(record) !== "directory");
     // Concurrently, because one unresponsive server or plugin must not delay the others.
-    const results = await Promise.allSettled(mounted.map(({ name }) => this.#unmountIfUnused({ name }, signal)));
+    const results = await Promise.allSettled(
+      mounted.map(({ name }) => this.#open(name, signal).then(() => this.#unmountIfUnused({ name }, signal))),
+    );
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
@@ -272,6 +284,14 @@ export class LocalVolumes {
       "FailedPrecondition",
       `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
     );
+  }
+
+  #open(name: string, signal: AbortSignal): Promise<void> {
+    const open = async (): Promise<void> => {
+      const volume = this.#catalog.get(name);
+      if (volume !== undefined) await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
+    };
+    return this.#withLock(name, open, signal);
   }
 
   #unmountIfUnused(

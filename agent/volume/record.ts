@@ -30,6 +30,8 @@ export interface CopyState {
   readonly diverged?: boolean;
   /** The epoch of the copy that it was retired for. */
   readonly newerEpoch?: number;
+  /** For a replica: when its newest complete snapshot was requested. */
+  readonly replicatedAtMs?: number;
 }
 
 export function copyOf({ copy }: VolumeRecord): CopyState {

@@ -52,6 +52,8 @@ export interface VolumeBackend {
    * called for staged copies.
    */
   readonly create: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Sets up what lasts until `detach`. Called once the volume is created or activated, and at startup. */
+  readonly open?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Makes `_data` usable, for each container that is created. The copy is active. */
   readonly mount: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** Returns a directory that this container mounts instead of `_data`. */

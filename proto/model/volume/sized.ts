@@ -65,6 +65,12 @@ export function hasPlainStorage(mount: Mount): boolean {
   return Object.keys(mount.volumeOptions).length === 0 || sizedOptionsOf(mount) !== undefined;
 }
 
+/** The exact value of the option `size` for that many bytes. */
+export function sizeOption(bytes: number): string {
+  if (bytes % 2 ** 30 === 0) return `${bytes / 2 ** 30}G`;
+  return bytes % 2 ** 20 === 0 ? `${bytes / 2 ** 20}M` : String(bytes);
+}
+
 function parseCapacity(text: string): number {
   const bytes = unlessInvalid(() => parseBytes(text)) ?? 0;
   if (bytes >= CAPACITY_BYTES_MIN && bytes <= CAPACITY_BYTES_MAX) return bytes;

@@ -1,0 +1,114 @@
+// The preallocated file that holds a volume's btrfs file system, its loop device and its mount.
+// Invariant: every block of the file stays allocated, so a full host disk cannot cause I/O errors in the volume.
+
+import { mkdir, open, stat, statfs, truncate, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { run } from "./commands.ts";
+
+/** In the volume's directory. */
+export const IMAGE = "btrfs.img";
+/** The kernel refuses to resize a file system to less. */
+export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
+
+export interface Space {
+  readonly totalBytes: number;
+  readonly usedBytes: number;
+  readonly availableBytes: number;
+}
+
+/** The mount point of the file system's top level. */
+export function poolOf(dir: string): string {
+  return join(dir, "pool");
+}
+
+/** Creates an empty file system with a UUID of its own. The file is synced, but not its directory. */
+export async function createImage(file: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+  await writeFile(file, "", { mode: 0o600 });
+  await allocate(file, sizeBytes, signal);
+  // Without --nodiscard, mkfs frees the blocks that were just allocated.
+  await run(["mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", file], signal);
+  await syncFile(file);
+}
+
+/** Mounts the top level on `<dir>/pool` unless it is mounted, and returns the loop device. */
+export async function attachImage(dir: string, signal: AbortSignal): Promise<string> {
+  const [file, pool] = [join(dir, IMAGE), poolOf(dir)];
+  if (!(await isMountPoint(pool))) {
+    await mkdir(pool, { recursive: true, mode: 0o700 });
+    // mount(8) reuses a loop device that still has the file, and lets the kernel free the device after the last
+    // unmount. A received stream can contain device nodes, hence nodev.
+    await run(["mount", "-t", "btrfs", "-o", "loop,nodiscard,noatime,nodev,nosuid,noexec", file, pool], signal);
+  }
+  const device = (await run(["losetup", "--noheadings", "--output", "NAME", "--associated", file], signal)).trim();
+  if (!/^\/dev\/loop\d+$/.test(device))
+    throw new SwarmError("FailedPrecondition", `${file} must have exactly one loop device; see "losetup --list"`);
+  // Otherwise fstrim, which most hosts run weekly, punches holes in the file.
+  await writeFile(`/sys/block/${basename(device)}/queue/discard_max_bytes`, "0");
+  await run(["losetup", "--direct-io=on", device], signal).catch((error: unknown) => {
+    // The host's file system does not support it, which only costs page cache.
+    if (!isSwarmError(error, "FailedPrecondition")) throw error;
+  });
+  return device;
+}
+
+/** Grows a mounted file system. Repeating it completes an interrupted call. */
+export async function growImage(dir: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+  const file = join(dir, IMAGE);
+  const device = await attachImage(dir, signal);
+  const before = await imageBytes(dir);
+  try {
+    await allocate(file, Math.max(before, sizeBytes, RESIZED_BYTES_MIN), signal);
+  } catch (error) {
+    await truncate(file, before);
+    throw error;
+  }
+  // The file system must never be larger than the file is after a power failure.
+  await syncFile(file);
+  await run(["losetup", "--set-capacity", device], signal);
+  await run(["btrfs", "filesystem", "resize", "max", poolOf(dir)], signal);
+  await syncPool(dir, signal);
+}
+
+/** Shrinks a mounted file system. Fails without harm if the data does not fit. */
+export async function shrinkImage(dir: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+  const device = await attachImage(dir, signal);
+  await run(["btrfs", "filesystem", "resize", String(sizeBytes), poolOf(dir)], signal);
+  await syncPool(dir, signal);
+  await truncate(join(dir, IMAGE), sizeBytes);
+  await run(["losetup", "--set-capacity", device], signal);
+}
+
+/** Also starts freeing the space of deleted subvolumes. */
+export async function syncPool(dir: string, signal: AbortSignal): Promise<void> {
+  await run(["btrfs", "filesystem", "sync", poolOf(dir)], signal);
+}
+
+export async function imageBytes(dir: string): Promise<number> {
+  return (await stat(join(dir, IMAGE))).size;
+}
+
+/** The file system must be mounted. */
+export async function spaceOf(dir: string): Promise<Space> {
+  const { bavail, bfree, blocks, bsize } = await statfs(poolOf(dir));
+  return { totalBytes: blocks * bsize, usedBytes: (blocks - bfree) * bsize, availableBytes: bavail * bsize };
+}
+
+export async function isMountPoint(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).dev !== (await stat(dirname(path))).dev;
+  } catch (error) {
+    if (diskErrorCode(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
+async function allocate(file: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+  await run(["fallocate", "--length", String(sizeBytes), file], signal);
+}
+
+async function syncFile(file: string): Promise<void> {
+  const handle = await open(file, "r");
+  await handle.sync().finally(() => handle.close());
+}

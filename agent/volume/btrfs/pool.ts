@@ -1,0 +1,186 @@
+// One volume's mounted btrfs file system, and the work that is running on it.
+// Layout: live/data (what containers write to), snapshots/<name>/data (snapshots.ts), and tmp/<random>/data (whatever is
+// incomplete or only needed for now). Invariant: nothing leaves tmp/ before it is complete, and nothing is deleted
+// outside it.
+
+import { mkdir, readdir, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { VolumeTool } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { DATA } from "../record.ts";
+import { attachImage, growImage, imageBytes, isMountPoint, poolOf, shrinkImage, syncPool } from "./image.ts";
+import { type Snapshot, type SnapshotInfo, listSnapshots, snapshotIn } from "./snapshots.ts";
+import { SUBVOLUME, deleteSubvolume, hasSubvolume } from "./subvolumes.ts";
+
+export interface PoolDeps {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const LIVE = "live";
+const MS_NOATIME = 1 << 10;
+const CLEAN_MS_MAX = 600_000;
+/** A full volume grows beyond its size in steps of this much or of one percent, for the metadata of snapshots. */
+const RESERVE_STEP_BYTES = 32 * 2 ** 20;
+const RESERVE_STEPS_MAX = 4;
+
+export class Pool {
+  /** The volume's directory. */
+  readonly dir: string;
+  readonly root: string;
+  readonly live: string;
+  /** Held while snapshots are chosen, added or deleted. */
+  readonly editing: Semaphore = new Semaphore(1);
+  /** Held while a snapshot is received. */
+  readonly receiving: Semaphore = new Semaphore(1);
+  /** The volume's size. The file can be larger. */
+  capacityBytes = 0;
+  readonly #deps: PoolDeps;
+  readonly #resizing = new Semaphore(1);
+  readonly #work = new Map<AbortController, Promise<unknown>>();
+  #device: string | undefined;
+
+  constructor(dir: string, deps: PoolDeps) {
+    this.dir = dir;
+    this.root = poolOf(dir);
+    this.live = join(this.root, LIVE);
+    this.#deps = deps;
+  }
+
+  /** Mounts the file system. The first call also cleans up after a crash. Calls must not overlap. */
+  async attach(signal: AbortSignal): Promise<string> {
+    if (this.#device !== undefined && (await isMountPoint(this.root))) return this.#device;
+    const device = await attachImage(this.dir, signal);
+    for (const name of ["snapshots", "tmp"]) await mkdir(join(this.root, name), { recursive: true, mode: 0o700 });
+    for (const name of await readdir(join(this.root, "tmp"))) await this.#clean(join(this.root, "tmp", name));
+    this.#device = device;
+    return device;
+  }
+
+  /** Mounts the live subvolume, and nothing else of the file system, on `_data`. */
+  async mountData(signal: AbortSignal): Promise<void> {
+    const device = await this.attach(signal);
+    const target = join(this.dir, DATA);
+    if (await isMountPoint(target)) return;
+    // Access times would make every read a change that has to be replicated.
+    const mount = { type: "btrfs", device, flags: MS_NOATIME, data: `nodiscard,subvol=${LIVE}/${SUBVOLUME}` };
+    await new VolumeTool(this.#deps).mount(mount, target, signal);
+  }
+
+  unmountData(signal: AbortSignal): Promise<void> {
+    return this.#unmount(join(this.dir, DATA), signal);
+  }
+
+  /** The kernel frees the loop device with the last mount. */
+  async detach(signal: AbortSignal): Promise<void> {
+    await this.interrupt("the volume is being removed or replaced");
+    await this.unmountData(signal);
+    await this.#unmount(this.root, signal);
+    this.#device = undefined;
+  }
+
+  /** Runs work that `interrupt` can stop. */
+  async use<T>(action: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const stop = new AbortController();
+    const work = action(AbortSignal.any([signal, stop.signal]));
+    this.#work.set(stop, work);
+    try {
+      return await work;
+    } finally {
+      this.#work.delete(stop);
+    }
+  }
+
+  /** Stops all work, and waits for its processes to exit. */
+  async interrupt(reason: string): Promise<void> {
+    for (const stop of this.#work.keys()) stop.abort(new SwarmError("Unavailable", reason));
+    await Promise.allSettled(this.#work.values());
+  }
+
+  /** Calls `action` with an empty directory, and deletes it afterwards unless it was moved. */
+  async withTemporary<T>(action: (dir: string) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const dir = this.#temporary();
+    await this.withReserve(() => mkdir(dir, { mode: 0o700 }), signal);
+    try {
+      return await action(dir);
+    } finally {
+      await this.#clean(dir);
+    }
+  }
+
+  /** Runs `action`, and once more with some extra space if data has taken all that metadata needs. */
+  async withReserve<T>(action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    try {
+      return await action();
+    } catch (error) {
+      const stepBytes = Math.max(RESERVE_STEP_BYTES, Math.floor(this.capacityBytes / 100));
+      const sizeBytes = (await imageBytes(this.dir)) + stepBytes;
+      if (!isDiskFull(error) || sizeBytes > this.capacityBytes + stepBytes * RESERVE_STEPS_MAX) throw error;
+      await this.grow(sizeBytes, signal);
+      return action();
+    }
+  }
+
+  grow(sizeBytes: number, signal: AbortSignal): Promise<void> {
+    return this.#resizing.run(() => growImage(this.dir, sizeBytes, signal), signal);
+  }
+
+  shrink(sizeBytes: number, signal: AbortSignal): Promise<void> {
+    return this.#resizing.run(() => shrinkImage(this.dir, sizeBytes, signal), signal);
+  }
+
+  snapshots(): Promise<readonly Snapshot[]> {
+    return listSnapshots(join(this.root, "snapshots"));
+  }
+
+  /** Turns a directory with a read-only subvolume into the newest snapshot. */
+  async add(dir: string, info: SnapshotInfo): Promise<Snapshot> {
+    const sequence = ((await this.snapshots()).at(-1)?.sequence ?? 0) + 1;
+    const snapshot = snapshotIn(join(this.root, "snapshots"), sequence, info);
+    await this.move({ from: dir, to: snapshot.dir });
+    return snapshot;
+  }
+
+  /** Deletes a snapshot, or the live subvolume. */
+  async delete(dir: string): Promise<void> {
+    const rest = this.#temporary();
+    await this.move({ from: dir, to: rest });
+    await this.#clean(rest);
+  }
+
+  move({ from, to }: { readonly from: string; readonly to: string }): Promise<void> {
+    return this.withReserve(() => rename(from, to), AbortSignal.timeout(CLEAN_MS_MAX));
+  }
+
+  hasLive(): Promise<boolean> {
+    return hasSubvolume(this.live);
+  }
+
+  sync(signal: AbortSignal): Promise<void> {
+    return syncPool(this.dir, signal);
+  }
+
+  #temporary(): string {
+    return join(this.root, "tmp", Buffer.from(this.#deps.random.bytes(8)).toString("hex"));
+  }
+
+  /** It also runs after an abort, so it has a deadline of its own. */
+  async #clean(dir: string): Promise<void> {
+    await deleteSubvolume(dir, AbortSignal.timeout(CLEAN_MS_MAX)).catch((error: unknown) => {
+      this.#deps.logger.warn("failed to delete a snapshot; will retry at the next daemon start", {
+        path: dir,
+        error: errorText(error),
+      });
+    });
+  }
+
+  async #unmount(path: string, signal: AbortSignal): Promise<void> {
+    if (await isMountPoint(path)) await new VolumeTool(this.#deps).unmount(path, signal);
+  }
+}

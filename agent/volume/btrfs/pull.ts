@@ -1,0 +1,139 @@
+// Pulls one snapshot from the home, into this node's replica or into a staged copy.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
+import { kindOf } from "../backends.ts";
+import { isSpare } from "../copy-rules.ts";
+import { type VolumeRecord, copyOf } from "../record.ts";
+import type { JobRun, LockedVolume, StoredVolume } from "../types.ts";
+import { imageBytes } from "./image.ts";
+import type { Pool } from "./pool.ts";
+import { dropSuperseded, receive, returnRoom } from "./receiver.ts";
+import { type SizedVolumes, optionsOf } from "./sized-volumes.ts";
+import { type Hello, Wire } from "./wire.ts";
+
+interface Transfer {
+  readonly sized: SizedVolumes;
+  readonly run: JobRun;
+  readonly wire: Wire;
+  readonly hello: Hello;
+  readonly epoch: number;
+}
+
+/** Brings the replica up to date, and creates it if needed. Returns the bytes received. */
+export function pullReplica(sized: SizedVolumes, run: JobRun, { epoch, lineage }: ReplicateWork): Promise<number> {
+  return connected({ sized, run, epoch }, (transfer) => {
+    if (lineage === "" || transfer.hello.lineage !== lineage)
+      throw new SwarmError("FailedPrecondition", `node ${run.peerName} sent another volume than the requested one`);
+    return intoReplica({ ...transfer, hello: { ...transfer.hello, isReplicated: true } }, { returnsRoom: true });
+  });
+}
+
+/** One pass of a move. A replica or retired copy on this node is updated in place. Returns the bytes received. */
+export function pullCopy(sized: SizedVolumes, run: JobRun, { epoch, final, stagedId }: CopyWork): Promise<number> {
+  const { copies, staging } = sized.deps;
+  const { job, signal } = run;
+  const name = job.volume;
+  return connected({ sized, run, epoch }, async (transfer) => {
+    const { labels, lineage, options } = transfer.hello;
+    const existing = await copies.locked(name, ({ volume }) => Promise.resolve(volume), signal);
+    const inPlace = existing !== undefined && isSpareOf(existing.record, lineage);
+    if (!inPlace) await copies.checkReplaceable(name, { lineage, overwrite: false });
+    const staged = await staging.staged(stagedId, { name, labels, options });
+    const bytes = await (inPlace ? intoReplica(transfer, { returnsRoom: false }) : intoStaged(transfer, staged));
+    if (final) await staging.complete(stagedId, { inPlace });
+    return bytes;
+  });
+}
+
+async function connected<T>(
+  { epoch, run, sized }: Pick<Transfer, "epoch" | "run" | "sized">,
+  action: (transfer: Transfer) => Promise<T>,
+): Promise<T> {
+  const pipe = await run.connect();
+  try {
+    const wire = new Wire(pipe, sized.deps.clock);
+    return await action({ sized, run, epoch, wire, hello: await wire.hello(run.signal) });
+  } finally {
+    pipe.destroy();
+  }
+}
+
+async function intoStaged(transfer: Transfer, staged: StoredVolume): Promise<number> {
+  const { run, sized } = transfer;
+  const pool = await sized.stagedPool(staged, run.signal);
+  return pool.use(async (signal) => {
+    const { bytes } = await receiveInto(transfer, { pool, volume: staged }, signal);
+    await dropSuperseded(pool, signal);
+    return bytes;
+  }, run.signal);
+}
+
+async function intoReplica(transfer: Transfer, { returnsRoom }: { readonly returnsRoom: boolean }): Promise<number> {
+  const { epoch, hello, run, sized } = transfer;
+  const { copies } = sized.deps;
+  const { labels, lineage, options } = hello;
+  const name = run.job.volume;
+  const update = async (pool: Pool, signal: AbortSignal): Promise<number> => {
+    // The copy may have changed while this waited for its turn.
+    const volume = await copies.locked(name, (locked) => Promise.try(() => checkTarget(transfer, locked)), signal);
+    const { bytes, requestedAtMs } = await receiveInto(transfer, { pool, volume }, signal);
+    // It keeps a prune or a restore from deleting the kept snapshots with the replica.
+    const diverged = (await pool.snapshots()).some(({ kind }) => kind === "kept");
+    const copy = { state: "replica", lineage, epoch, diverged, replicatedAtMs: requestedAtMs } as const;
+    const save = (locked: LockedVolume): Promise<StoredVolume> =>
+      locked.save({ ...checkTarget(transfer, locked).record, labels, options, copy });
+    await copies.locked(name, save, signal);
+    await dropSuperseded(pool, signal);
+    if (returnsRoom) await returnRoom(pool, optionsOf(hello).capacityBytes, signal);
+    return bytes;
+  };
+  const begin = async (locked: LockedVolume): Promise<{ readonly done: Promise<number> }> => {
+    const volume =
+      locked.volume === undefined
+        ? await locked.create({ name, labels, options }, { state: "replica", lineage, epoch: 0 })
+        : checkTarget(transfer, locked);
+    if (copyOf(volume.record).state === "retired") await sized.retire(volume, run.signal);
+    const pool = await sized.pool(volume, run.signal);
+    // It starts under the lock, so that an activation or removal either comes first or interrupts it.
+    const done = pool.use((signal) => pool.receiving.run(() => update(pool, signal), signal), run.signal);
+    done.catch(() => undefined);
+    return { done };
+  };
+  return (await copies.locked(name, begin, run.signal)).done;
+}
+
+async function receiveInto(
+  { epoch, hello, run, sized, wire }: Transfer,
+  { pool, volume }: { readonly pool: Pool; readonly volume: StoredVolume },
+  signal: AbortSignal,
+): Promise<{ readonly bytes: number; readonly requestedAtMs: number }> {
+  const { capacityBytes } = optionsOf(hello);
+  const grow = (sizeBytes: number): Promise<void> => sized.grow(volume, sizeBytes, signal);
+  if (hello.isReplicated) await sized.markReplicated(volume);
+  // The record changes last, so an interrupted growth is repeated.
+  if (Math.min(optionsOf(volume.record).capacityBytes, await imageBytes(pool.dir)) < capacityBytes)
+    await grow(capacityBytes);
+  const requestedAtMs = sized.deps.clock.now();
+  const request = { epoch, requestedAtMs, capacityBytes, usedBytes: hello.usedBytes, grow, progress: run.progress };
+  return { bytes: await receive(pool, wire, request, signal), requestedAtMs };
+}
+
+function isSpareOf(record: VolumeRecord, lineage: string): boolean {
+  return kindOf(record) === "sized" && isSpare(record) && lineage !== "" && copyOf(record).lineage === lineage;
+}
+
+/** Returns the copy if it may take the home's data. */
+function checkTarget({ epoch, hello, run }: Transfer, { running, volume }: LockedVolume): StoredVolume {
+  const name = run.job.volume;
+  const refuse = (reason: string): SwarmError =>
+    new SwarmError("FailedPrecondition", `cannot receive volume ${name}: ${reason}`);
+  if (volume === undefined) throw refuse("it was removed from this node");
+  const copy = copyOf(volume.record);
+  if (kindOf(volume.record) !== "sized" || copy.lineage !== hello.lineage)
+    throw refuse(`this node has an unrelated volume of that name; remove it there with "tsswarm volume rm ${name}"`);
+  if (!isSpare(volume.record)) throw refuse("the copy on this node has not been retired");
+  if (Math.max(copy.epoch, copy.newerEpoch ?? 0) > epoch) throw refuse(`this node knows a newer epoch than ${epoch}`);
+  if (running.length > 0) throw refuse(`its outdated copy is in use by ${running.join(", ")}; stop that container`);
+  return volume;
+}

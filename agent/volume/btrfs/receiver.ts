@@ -1,0 +1,131 @@
+// The target's half of a transfer: makes room, receives a snapshot, and adds it once it is complete and on disk.
+
+import { readdir } from "node:fs/promises";
+import { join, relative } from "node:path";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { CONFINED_POOL, startStreaming } from "./commands.ts";
+import { RESIZED_BYTES_MIN, imageBytes, spaceOf } from "./image.ts";
+import { deleteLive } from "./live.ts";
+import type { Pool } from "./pool.ts";
+import { hasSubvolume, inspectSubvolume } from "./subvolumes.ts";
+import { OFFER_MAX, type Wire, written } from "./wire.ts";
+
+export interface ReceiveRequest {
+  readonly epoch: number;
+  readonly requestedAtMs: number;
+  readonly capacityBytes: number;
+  /** What the source's file system uses. */
+  readonly usedBytes: number;
+  readonly grow: (sizeBytes: number) => Promise<void>;
+  readonly progress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
+}
+
+const MIB = 2 ** 20;
+/** For metadata, which btrfs allocates in large chunks. */
+const SPARE_BYTES = 64 * MIB;
+/** Limits the room that a peer can ask for: kept snapshots, the last copy and the new one. */
+const CAPACITIES_MAX = 4;
+const SHRINK_BELOW_SHARE = 0.75;
+
+/** The pools whose last transfer ran out of space. */
+const cramped = new WeakSet<Pool>();
+
+/** Returns the bytes received. Afterwards, the newest snapshot is the source's data as of the request. */
+export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, signal: AbortSignal): Promise<number> {
+  const { epoch, requestedAtMs, usedBytes } = request;
+  const snapshots = await pool.snapshots();
+  const parents = snapshots.filter(({ kind }) => kind !== "kept").slice(-OFFER_MAX);
+  const newest = parents.findLast((each) => each.kind === "received" && each.epoch === epoch)?.uuid ?? "";
+  await wire.send({ uuids: parents.map(({ uuid }) => uuid), newest }, signal);
+  const { isIncremental, uuid } = await wire.plan(signal);
+  if (uuid === newest) return 0;
+  const isSecondCopy = !isIncremental && (snapshots.length > 0 || (await pool.hasLive()));
+  if (isSecondCopy || cramped.has(pool)) await makeRoom(pool, request);
+  return pool.withTemporary(async (dir) => {
+    const onBytes = (doneBytes: number): void =>
+      request.progress({ doneBytes, totalBytes: isIncremental ? 0 : Math.max(doneBytes, usedBytes) });
+    const bytes = await receiveStream(pool, { dir, wire, onBytes }, signal).catch((error: unknown) => {
+      if (isDiskFull(error)) cramped.add(pool);
+      throw error;
+    });
+    cramped.delete(pool);
+    await checkReceived(dir, uuid, signal);
+    await pool.sync(signal);
+    await pool.editing.run(() => pool.add(dir, { kind: "received", createdAtMs: requestedAtMs, epoch, uuid }), signal);
+    await pool.sync(signal);
+    return bytes;
+  }, signal);
+}
+
+/** Deletes what the newest received snapshot supersedes. Call it once the record says that the copy is a replica. */
+export async function dropSuperseded(pool: Pool, signal: AbortSignal): Promise<void> {
+  await deleteLive(pool, signal);
+  await pool.editing.run(async () => {
+    const snapshots = await pool.snapshots();
+    const newest = snapshots.findLast(({ kind }) => kind === "received");
+    for (const each of snapshots) if (each.kind !== "kept" && each !== newest) await pool.delete(each.dir);
+  }, signal);
+}
+
+/** Returns the room that a transfer borrowed to the host, once the data fits without it. */
+export async function returnRoom(pool: Pool, capacityBytes: number, signal: AbortSignal): Promise<void> {
+  const sizeBytes = Math.max(capacityBytes, RESIZED_BYTES_MIN);
+  if ((await imageBytes(pool.dir)) <= sizeBytes || cramped.has(pool)) return;
+  if ((await spaceOf(pool.dir)).usedBytes > sizeBytes * SHRINK_BELOW_SHARE) return;
+  await pool.shrink(sizeBytes, signal).catch((error: unknown) => {
+    // Its chunks do not fit yet. The next round tries again.
+    if (!isDiskFull(error)) throw error;
+  });
+}
+
+/** The old copy must stay until the new one is complete, so the file may have to outgrow the volume's size. */
+async function makeRoom(pool: Pool, request: ReceiveRequest): Promise<void> {
+  const { capacityBytes, grow, usedBytes } = request;
+  const lackBytes = usedBytes + SPARE_BYTES - (await spaceOf(pool.dir)).availableBytes;
+  const beforeBytes = await imageBytes(pool.dir);
+  const moreBytes = cramped.has(pool) ? Math.max(lackBytes, capacityBytes / 2) : lackBytes;
+  const sizeBytes = Math.min(Math.ceil((beforeBytes + moreBytes) / MIB) * MIB, capacityBytes * CAPACITIES_MAX);
+  if (moreBytes > 0 && sizeBytes > beforeBytes) await grow(sizeBytes);
+}
+
+async function receiveStream(
+  { root }: Pool,
+  { dir, onBytes, wire }: { readonly dir: string; readonly wire: Wire; readonly onBytes: (bytes: number) => void },
+  signal: AbortSignal,
+): Promise<number> {
+  const stop = new AbortController();
+  const until = AbortSignal.any([signal, stop.signal]);
+  // `receive` trusts its stream. The chroot keeps it from the other snapshots, and -e from receiving a second one.
+  const args = ["receive", "-e", "--chroot", "-m", CONFINED_POOL, join(CONFINED_POOL, relative(root, dir))] as const;
+  const { exited, stdin, stdout } = startStreaming(root, args, until);
+  stdout.resume();
+  let bytes = 0;
+  try {
+    for (let piece = await wire.read(until); piece !== undefined; piece = await wire.read(until)) {
+      onBytes((bytes += piece.length));
+      // If it stops reading, its exit status says why.
+      if (
+        !(await written(stdin, piece).then(
+          () => true,
+          () => false,
+        ))
+      )
+        break;
+    }
+    stdin.end();
+  } catch (error) {
+    stop.abort(error);
+  }
+  await exited;
+  stop.signal.throwIfAborted();
+  return bytes;
+}
+
+/** A stream that breaks off leaves a writable subvolume without a received UUID. */
+async function checkReceived(dir: string, uuid: string, signal: AbortSignal): Promise<void> {
+  const isAlone = (await readdir(dir)).length === 1 && (await hasSubvolume(dir));
+  const info = isAlone ? await inspectSubvolume(dir, signal) : undefined;
+  if (info?.isReadOnly !== true || info.receivedUuid !== uuid)
+    throw new SwarmError("Unavailable", "the other node did not send the complete snapshot that it announced");
+}

@@ -1,0 +1,59 @@
+// Serves a volume to the node that copies or replicates it, if this node's copy is the one that the job names.
+
+import type { Duplex } from "node:stream";
+import { assert } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import { kindOf } from "../backends.ts";
+import { checkMountable, isSpare } from "../copy-rules.ts";
+import { type VolumeRecord, copyOf } from "../record.ts";
+import { spaceOf } from "./image.ts";
+import type { SizedVolumes } from "./sized-volumes.ts";
+import { Wire } from "./wire.ts";
+
+/** How long a move may take between its two passes before a full volume drops their common snapshot. */
+const MOVE_GAP_MS = 300_000;
+
+export async function serve(sized: SizedVolumes, job: VolumeJob, pipe: Duplex, signal: AbortSignal): Promise<void> {
+  const { nodeId: peer, volume: name, work } = job;
+  assert(work?.$case === "copy" || work?.$case === "replicate", "the job is a transfer");
+  const { clock, copies } = sized.deps;
+  const { epoch } = work.value;
+  const replicate = work.$case === "replicate" ? work.value : undefined;
+  const isFinal = work.$case === "copy" && work.value.final;
+  const wanted = { epoch, lineage: replicate?.lineage };
+  if (isFinal) {
+    checkSource(copies.find(name).record, wanted);
+    await copies.seal(name, epoch, signal);
+  }
+  const open = async () => {
+    const volume = copies.find(name);
+    checkSource(volume.record, wanted);
+    await sized.open(volume, signal);
+    if (replicate !== undefined) await sized.markReplicated(volume);
+    return { volume, pool: await sized.pool(volume, signal), sender: await sized.sender(volume, signal) };
+  };
+  const { pool, sender, volume } = await copies.locked(name, open, signal);
+  const send = async (until: AbortSignal): Promise<void> => {
+    const { labels, options } = volume.record;
+    const wire = new Wire(pipe, clock);
+    const { usedBytes } = await spaceOf(volume.path);
+    const isReplicated = await sized.isReplicated(volume);
+    await wire.send({ labels, options, lineage: copyOf(volume.record).lineage, usedBytes, isReplicated }, until);
+    await sender.send(wire, { peer, epoch, isFinal, intervalMs: replicate?.intervalMs ?? MOVE_GAP_MS }, until);
+  };
+  await pool.use(send, AbortSignal.any([signal, sender.signal]));
+}
+
+function checkSource(
+  record: VolumeRecord,
+  wanted: { readonly epoch: number; readonly lineage: string | undefined },
+): void {
+  const { epoch, lineage } = copyOf(record);
+  const refuse = (reason: string): SwarmError =>
+    new SwarmError("FailedPrecondition", `cannot send volume ${record.name}: ${reason}`);
+  if (kindOf(record) !== "sized") throw refuse("it has no size on this node");
+  if (isSpare(record)) checkMountable(record);
+  if (lineage !== (wanted.lineage ?? lineage)) throw refuse("the copy on this node is unrelated to the requested one");
+  if (epoch !== wanted.epoch) throw refuse(`its copy has epoch ${epoch}, not ${wanted.epoch}`);
+}

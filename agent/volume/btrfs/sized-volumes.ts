@@ -1,0 +1,205 @@
+// The backend of volumes with a size. Each is a btrfs file system (pool.ts) that stays mounted for as long as the volume
+// exists. Its directory has two marker files besides: "new" until its live subvolume has been created, and "replicated"
+// once another node may have a replica.
+
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { defined } from "../../../proto/base/assert.ts";
+import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { VolumeDisk } from "../../../proto/gen/volumes.ts";
+import { type SizedOptions, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { exists, isEmpty } from "../content.ts";
+import { checkMountable, isSpare } from "../copy-rules.ts";
+import { DATA, type VolumeRecord, copyOf } from "../record.ts";
+import type { StoredVolume, VolumeBackend, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
+import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
+import { createLive, keepLive, promote, snapshotLive } from "./live.ts";
+import { Pool, type PoolDeps } from "./pool.ts";
+import { Sender } from "./sender.ts";
+import { dataIn } from "./subvolumes.ts";
+
+export interface SizedDeps extends PoolDeps {
+  readonly copies: VolumeCopies;
+  readonly staging: VolumeStaging;
+}
+
+const NEW = "new";
+const REPLICATED = "replicated";
+
+export class SizedVolumes implements VolumeBackend {
+  readonly isMounted = true;
+  readonly deps: SizedDeps;
+  /** By directory. */
+  readonly #pools = new Map<string, Pool>();
+  readonly #senders = new Map<string, { readonly sender: Sender; readonly stop: AbortController }>();
+
+  constructor(deps: SizedDeps) {
+    this.deps = deps;
+  }
+
+  /** Nothing is mounted yet, because the directory is deleted without further ado if the daemon crashes. */
+  async create(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    await this.#createImage(volume, signal);
+    if (!isSpare(volume.record)) await writeAtomic(join(volume.path, NEW), "", { sync: true });
+  }
+
+  async open(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    const pool = await this.pool(volume, signal);
+    if (isSpare(volume.record)) return;
+    if (await exists(join(volume.path, NEW))) {
+      if (!(await pool.hasLive())) await createLive(pool, signal);
+      await rm(join(volume.path, NEW));
+      await syncDirectory(volume.path);
+    }
+    await pool.mountData(signal);
+    await this.sender(volume, signal);
+  }
+
+  mount(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    return this.open(volume, signal);
+  }
+
+  unmount(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  async detach({ path }: StoredVolume, signal: AbortSignal): Promise<void> {
+    this.#stopSending(path);
+    await (this.#pools.get(path) ?? new Pool(path, this.deps)).detach(signal);
+    this.#pools.delete(path);
+  }
+
+  async activate(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    if (await exists(join(volume.path, NEW))) await this.open(volume, signal);
+    const pool = await this.pool(volume, signal);
+    if (isSpare(volume.record)) await pool.interrupt("the copy is being activated");
+    await promote(pool, volume.record, signal);
+  }
+
+  async retire(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    const { diverged = false, epoch } = copyOf(volume.record);
+    const pool = await this.pool(volume, signal);
+    this.#stopSending(volume.path);
+    if (diverged) await keepLive(pool, { epoch, createdAtMs: this.deps.clock.now() }, signal);
+    else await pool.unmountData(signal);
+  }
+
+  /** Includes the snapshots. */
+  async sizeBytes({ path }: StoredVolume): Promise<number> {
+    return (await isMountPoint(poolOf(path))) ? (await spaceOf(path)).usedBytes : 0;
+  }
+
+  async hasData({ path, record }: StoredVolume): Promise<boolean> {
+    if (await exists(join(path, NEW))) return false;
+    const { replicatedAtMs, state } = copyOf(record);
+    if (state === "replica") return replicatedAtMs !== undefined;
+    const data = join(path, DATA);
+    // What cannot be seen counts as data.
+    return !((await isEmpty(data).catch(() => false)) && (await isMountPoint(data)));
+  }
+
+  describe({ record }: StoredVolume): Promise<Partial<VolumeDisk>> {
+    const { replicatedAtMs = 0, state } = copyOf(record);
+    return Promise.try(() => ({ ...optionsOf(record), replicatedAtMs: state === "replica" ? replicatedAtMs : 0 }));
+  }
+
+  /** Mounts the file system of a volume, whose lock must be held, or of a staged copy. */
+  async pool({ path, record }: StoredVolume, signal: AbortSignal): Promise<Pool> {
+    const pool = this.#pools.get(path) ?? new Pool(path, this.deps);
+    this.#pools.set(path, pool);
+    pool.capacityBytes = optionsOf(record).capacityBytes;
+    await pool.attach(signal);
+    return pool;
+  }
+
+  /** The copy must be the home, and its lock must be held. */
+  async sender(volume: StoredVolume, signal: AbortSignal): Promise<Sender> {
+    const found = this.#senders.get(volume.path);
+    if (found !== undefined) return found.sender;
+    const stop = new AbortController();
+    const sender = new Sender(await this.pool(volume, signal), this.deps, stop.signal);
+    await sender.inherit(optionsOf(volume.record).replicaIntervalMs);
+    this.#senders.set(volume.path, { sender, stop });
+    return sender;
+  }
+
+  /** Gives a staged copy its file system, unless it has one from an earlier attempt. */
+  async stagedPool(staged: StoredVolume, signal: AbortSignal): Promise<Pool> {
+    if (!(await exists(join(staged.path, IMAGE)))) await this.#createImage(staged, signal);
+    const pool = await this.pool(staged, signal);
+    const { capacityBytes } = optionsOf(staged.record);
+    if ((await imageBytes(staged.path)) < capacityBytes) await this.grow(staged, capacityBytes, signal);
+    return pool;
+  }
+
+  /** Empties a staged copy, and returns the directory to fill. Sync that directory's file system before `complete`. */
+  async emptyStaged(staged: StoredVolume, signal: AbortSignal): Promise<string> {
+    // Deleting the subvolume instead would free its space only later.
+    await this.detach(staged, signal);
+    await rm(join(staged.path, IMAGE), { force: true });
+    const pool = await this.stagedPool(staged, signal);
+    await createLive(pool, signal);
+    await pool.mountData(signal);
+    return join(staged.path, DATA);
+  }
+
+  /** Grows the mounted file system, but does not change the record. */
+  async grow({ path, record }: StoredVolume, sizeBytes: number, signal: AbortSignal): Promise<void> {
+    const moreBytes = sizeBytes - (await imageBytes(path));
+    if (moreBytes > 0) await this.deps.staging.checkSpace(moreBytes, `volume ${record.name}`);
+    await defined(this.#pools.get(path), "the mounted file system").grow(sizeBytes, signal);
+  }
+
+  readonly withSnapshot: WithSnapshot = (name, read, signal) => {
+    const { copies } = this.deps;
+    const use = async (): ReturnType<typeof read> => {
+      const open = async (): Promise<Pool> => {
+        const volume = copies.find(name);
+        if (isSpare(volume.record)) checkMountable(volume.record);
+        await this.open(volume, signal);
+        return this.pool(volume, signal);
+      };
+      const pool = await copies.locked(name, open, signal);
+      return pool.withTemporary(async (dir) => {
+        await snapshotLive(pool, dir, signal);
+        return read(dataIn(dir));
+      }, signal);
+    };
+    return copies.pinned({ name, reason: "a backup" }, use, signal);
+  };
+
+  async isReplicated({ path, record }: StoredVolume): Promise<boolean> {
+    return (copyOf(record).lineage !== "" && optionsOf(record).replicas > 1) || exists(join(path, REPLICATED));
+  }
+
+  /** A service's options can ask for replicas that the record does not show. */
+  async markReplicated({ path }: StoredVolume): Promise<void> {
+    if (!(await exists(join(path, REPLICATED)))) await writeAtomic(join(path, REPLICATED), "", { sync: true });
+  }
+
+  async #createImage({ path, record }: StoredVolume, signal: AbortSignal): Promise<void> {
+    const { capacityBytes } = optionsOf(record);
+    const partial = join(path, `${IMAGE}.tmp`);
+    try {
+      await rm(partial, { force: true });
+      await this.deps.staging.checkSpace(capacityBytes, `volume ${record.name}`);
+      await createImage(partial, capacityBytes, signal);
+    } catch (error) {
+      await rm(partial, { force: true });
+      throw error;
+    }
+    await rename(partial, join(path, IMAGE));
+    await syncDirectory(path);
+  }
+
+  #stopSending(path: string): void {
+    this.#senders.get(path)?.stop.abort(new SwarmError("Unavailable", "the copy is no longer the current one"));
+    this.#senders.delete(path);
+  }
+}
+
+/** Throws InvalidArgument for invalid options. */
+export function optionsOf({ options }: Pick<VolumeRecord, "options">): SizedOptions {
+  return defined(sizedOptions(options), "the options of a volume with a size");
+}

@@ -1,0 +1,83 @@
+// Operations on subvolumes. Each is called "data" and has a directory to itself, because a read-only subvolume cannot
+// be moved but its directory can. The functions take that directory.
+
+import { lstat } from "node:fs/promises";
+import { join } from "node:path";
+import { removeTree } from "../../../native/index.ts";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { run } from "./commands.ts";
+
+export const SUBVOLUME = "data";
+export const UUID: RegExp = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+/** The inode number of every subvolume's root. */
+const ROOT_INODE = 256;
+
+export interface SubvolumeInfo {
+  readonly uuid: string;
+  /** Set by the last step of a receive, to the UUID of the original. */
+  readonly receivedUuid: string | undefined;
+  /** The last transaction that changed it or took a snapshot of it. */
+  readonly generation: number;
+  readonly createdInGeneration: number;
+  readonly isReadOnly: boolean;
+}
+
+export function dataIn(dir: string): string {
+  return join(dir, SUBVOLUME);
+}
+
+/** Does not follow a symlink. */
+export async function hasSubvolume(dir: string): Promise<boolean> {
+  try {
+    const found = await lstat(dataIn(dir));
+    return found.isDirectory() && found.ino === ROOT_INODE;
+  } catch (error) {
+    if (diskErrorCode(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
+export async function inspectSubvolume(dir: string, signal: AbortSignal): Promise<SubvolumeInfo> {
+  const text = await run(["btrfs", "subvolume", "show", dataIn(dir)], signal);
+  const field = (name: string): string => {
+    const value = new RegExp(`^\\s*${name}:[ \\t]+(.+)$`, "m").exec(text)?.[1];
+    if (value === undefined) throw new SwarmError("Internal", `"btrfs subvolume show" did not print "${name}"`);
+    return value.trim();
+  };
+  const received = field("Received UUID");
+  return {
+    uuid: field("UUID"),
+    receivedUuid: UUID.test(received) ? received : undefined,
+    generation: Number(field("Generation")),
+    createdInGeneration: Number(field("Gen at creation")),
+    isReadOnly: field("Flags").includes("readonly"),
+  };
+}
+
+/** A snapshot contains only an empty directory in place of a nested subvolume. */
+export async function hasNestedSubvolumes(dir: string, signal: AbortSignal): Promise<boolean> {
+  return (await run(["btrfs", "subvolume", "list", "-o", dataIn(dir)], signal)).trim() !== "";
+}
+
+export async function snapshotSubvolume(
+  { from, isReadOnly, to }: { readonly from: string; readonly to: string; readonly isReadOnly: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  await run(["btrfs", "subvolume", "snapshot", ...(isReadOnly ? ["-r"] : []), dataIn(from), dataIn(to)], signal);
+}
+
+export async function setReadOnly(dir: string, isReadOnly: boolean, signal: AbortSignal): Promise<void> {
+  await run(["btrfs", "property", "set", "-t", "subvol", dataIn(dir), "ro", String(isReadOnly)], signal);
+}
+
+/** Deletes the directory with whatever it contains. */
+export async function deleteSubvolume(dir: string, signal: AbortSignal): Promise<void> {
+  if (await hasSubvolume(dir))
+    await run(["btrfs", "subvolume", "delete", dataIn(dir)], signal).catch(async (error: unknown) => {
+      if (!isSwarmError(error) || !(await hasNestedSubvolumes(dir, signal))) throw error;
+      // Such a subvolume is deleted file by file.
+      await setReadOnly(dir, false, signal);
+    });
+  await removeTree(dir);
+}

@@ -1,0 +1,138 @@
+// The protocol of one transfer: the source's Hello, the target's Offer and the source's Plan, each a line of JSON,
+// followed by the output of `btrfs send`. The peer is untrusted, so every message is validated.
+
+import type { Duplex, Writable } from "node:stream";
+import { abortable, withDeadline } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { ANONYMOUS_LABEL } from "../record.ts";
+import { UUID } from "./subvolumes.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+export interface Hello {
+  readonly labels: Texts;
+  readonly options: Texts;
+  readonly lineage: string;
+  readonly usedBytes: number;
+  /** Some node may have a replica. */
+  readonly isReplicated: boolean;
+}
+
+export interface Offer {
+  /** The snapshots that the target has. */
+  readonly uuids: readonly string[];
+  /** The one that it would promote, or empty. */
+  readonly newest: string;
+}
+
+export interface Plan {
+  /** If it is the offer's `newest`, nothing has changed and no stream follows. */
+  readonly uuid: string;
+  readonly isIncremental: boolean;
+}
+
+export const OFFER_MAX = 32;
+const MESSAGE_BYTES_MAX = 2 * 2 ** 20;
+/** Comparing two large snapshots can produce no output for a long time. */
+const IDLE_MS_MAX = 600_000;
+const NEWLINE = 10;
+
+export class Wire {
+  readonly #pipe: Duplex;
+  readonly #input: AsyncIterator<Buffer, undefined>;
+  readonly #clock: Clock;
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(pipe: Duplex, clock: Clock) {
+    this.#pipe = pipe;
+    this.#input = pipe.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer, undefined>;
+    this.#clock = clock;
+    // Reads and writes report it.
+    pipe.on("error", () => undefined);
+  }
+
+  send(message: Hello | Offer | Plan, signal: AbortSignal): Promise<void> {
+    return this.write(Buffer.from(`${JSON.stringify(message)}\n`), signal);
+  }
+
+  write(bytes: Buffer, signal: AbortSignal): Promise<void> {
+    return this.#wait(written(this.#pipe, bytes), signal);
+  }
+
+  /** Returns undefined at the end. */
+  async read(signal: AbortSignal): Promise<Buffer | undefined> {
+    const rest = this.#rest;
+    if (rest.length === 0) return (await this.#wait(this.#input.next(), signal)).value;
+    this.#rest = Buffer.alloc(0);
+    return rest;
+  }
+
+  async hello(signal: AbortSignal): Promise<Hello> {
+    const { isReplicated, labels, lineage, options, usedBytes } = await this.#message(signal);
+    if (!isTexts(labels) || !isTexts(options) || sizedOptions(options) === undefined) throw malformed();
+    if (typeof lineage !== "string" || typeof usedBytes !== "number") throw malformed();
+    if (usedBytes < 0 || usedBytes > CAPACITY_BYTES_MAX) throw malformed();
+    // It would hide the copy from the cluster, and let a prune remove it.
+    if (Object.hasOwn(labels, ANONYMOUS_LABEL)) throw malformed();
+    return { labels, options, lineage, usedBytes, isReplicated: isReplicated === true };
+  }
+
+  async offer(signal: AbortSignal): Promise<Offer> {
+    const { newest, uuids } = await this.#message(signal);
+    if (!Array.isArray(uuids) || uuids.length > OFFER_MAX || !uuids.every(isUuid)) throw malformed();
+    if (newest !== "" && !isUuid(newest)) throw malformed();
+    return { uuids, newest };
+  }
+
+  async plan(signal: AbortSignal): Promise<Plan> {
+    const { isIncremental, uuid } = await this.#message(signal);
+    if (!isUuid(uuid)) throw malformed();
+    return { uuid, isIncremental: isIncremental === true };
+  }
+
+  async #message(signal: AbortSignal): Promise<Readonly<Record<string, unknown>>> {
+    const pieces: Buffer[] = [];
+    for (let bytes = 0; bytes <= MESSAGE_BYTES_MAX;) {
+      const piece = await this.read(signal);
+      if (piece === undefined) throw new SwarmError("Unavailable", "the other node ended the transfer early");
+      const end = piece.indexOf(NEWLINE);
+      pieces.push(end < 0 ? piece : piece.subarray(0, end));
+      bytes += piece.length;
+      if (end < 0) continue;
+      this.#rest = piece.subarray(end + 1);
+      try {
+        return { ...(JSON.parse(Buffer.concat(pieces).toString()) as object) };
+      } catch {
+        throw malformed();
+      }
+    }
+    throw malformed();
+  }
+
+  #wait<T>(step: Promise<T>, parent: AbortSignal): Promise<T> {
+    const deadline = { clock: this.#clock, ms: IDLE_MS_MAX, what: "waiting for the other node", parent };
+    return withDeadline(deadline, (signal) => abortable(step, signal));
+  }
+}
+
+/** Resolves once the stream has taken the bytes. */
+export function written(stream: Writable, bytes: Buffer): Promise<void> {
+  return new Promise((resolve, reject) => {
+    stream.write(bytes, (error) => (error === null || error === undefined ? resolve() : reject(error)));
+  });
+}
+
+function isUuid(value: unknown): value is string {
+  return typeof value === "string" && UUID.test(value);
+}
+
+function isTexts(value: unknown): value is Texts {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return Object.values(value).every((each) => typeof each === "string");
+}
+
+function malformed(): SwarmError {
+  return new SwarmError("InvalidArgument", "the other node sent a malformed message about the volume");
+}
