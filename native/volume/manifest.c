@@ -111,6 +111,9 @@ static int visit(const char *name, void *context) {
     walk->path[length] = '/';
     int result = dir < 0 ? -1 : each_name(dir, visit, &inner);
     walk->path[length] = '\0';
+    if (result == 0 && walk->mode == PRUNE && walk->unchanged.count == 0 &&
+        unlinkat(level->dir, name, AT_REMOVEDIR) == 0)
+        walk->entries--;
     return result < 0 ? failed(walk, "reading") : result;
 }
 

@@ -16,7 +16,10 @@ int manifest_measure(char **args, struct error *err);
 /* scan DIR: prints the manifest on stdout. */
 int manifest_scan(char **args, struct error *err);
 
-/* prune DIR OLD NEW: deletes every file that lacks the same record in both manifests, and counts the rest. */
+/*
+ * prune DIR OLD NEW: deletes every file that lacks the same record in both manifests, and counts the rest. If no file
+ * has one, the directories are deleted too.
+ */
 int manifest_prune(char **args, struct error *err);
 
 #endif

@@ -30,6 +30,7 @@ export async function whileFrozen(
   parent: AbortSignal,
 ): Promise<void> {
   const { clock, limitMs } = freeze;
+  parent.throwIfAborted();
   const toPause = writersOf(freeze).filter((writer) => writer.running()?.isPaused() === false);
   const controls = toPause.flatMap((writer) => writer.running()?.thawControl() ?? []);
   const watchdog = await startThawWatchdog(controls, limitMs + WATCHDOG_DELAY_MS);

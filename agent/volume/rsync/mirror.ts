@@ -48,12 +48,13 @@ export class Mirror {
   }
 
   /** Deletes what may be outdated, and returns the size of the rest. Nothing is kept from another `source`. */
-  async prune(source: string, signal: AbortSignal): Promise<TreeSize> {
+  async prune({ final, source }: { readonly source: string; readonly final: boolean }, signal: AbortSignal): Promise<TreeSize> {
     const older = createHash("sha256")
       .update(`${await bootId()} ${source}`)
       .digest("hex");
     const kept = await pruneTree(this.data, { dir: this.#manifests, older, newer: INCOMING }, signal);
-    await rename(join(this.#manifests, INCOMING), join(this.#manifests, older));
+    // The source is not synced for a final pass, so its manifest vouches for nothing if the pass fails.
+    if (!final) await rename(join(this.#manifests, INCOMING), join(this.#manifests, older));
     return kept;
   }
 

@@ -34,7 +34,7 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     await mirror.open();
     await mirror.receive(readManifest(pipe));
     const wanted = await readSize(pipe);
-    const kept = await mirror.prune(`${bootId} ${createdAtMs}`, signal);
+    const kept = await mirror.prune({ source: `${bootId} ${createdAtMs}`, final: work.final }, signal);
     await mirror.checkRoom(staging, { kept, wanted, what: `volume ${name}` });
     const totalBytes = Math.max(0, wanted.bytes - kept.bytes);
     const report = (bytes: number): void => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes });

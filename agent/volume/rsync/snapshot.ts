@@ -2,7 +2,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { type TreeTotals, removeTree, scanTree, syncFileSystem } from "../../../native/index.ts";
+import { type ConfinedExit, type TreeTotals, removeTree, scanTree, syncFileSystem } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -12,6 +12,7 @@ import { checkExit, copyLocally, rsyncPath } from "./command.ts";
 import { type Writer, disturbed, whileFrozen } from "./freeze.ts";
 import { Mirror, isUnchanged, precopy } from "./mirror.ts";
 import { checkPlain } from "./plain.ts";
+import { canClone, cloneMissing } from "./reflinks.ts";
 
 export interface SnapshotDeps {
   readonly volumes: {
@@ -35,10 +36,23 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
     rsyncPath();
     const path = staging.temporary();
     const mirror = new Mirror(path);
+    const fill = async (volume: StoredVolume): Promise<void> => {
+      checkPlain(volume.record);
+      await mkdir(mirror.data, { recursive: true, mode: 0o700 });
+      await mirror.open();
+      const clones = await canClone(join(path, "probe"), signal);
+      await take({ deps, name, from: join(volume.path, DATA), mirror, clones, signal });
+    };
     try {
-      await copies.pinned({ name, reason: "a backup" }, (volume) => take({ deps, volume, mirror, signal }), signal);
+      await copies.pinned({ name, reason: "a backup" }, fill, signal).catch((error: unknown) => {
+        if (!isDiskFull(error)) throw error;
+        const message = `the disk filled up during a snapshot of volume ${name}; free some space on the node`;
+        throw new SwarmError("ResourceExhausted", message, { cause: error });
+      });
       return await read(mirror.data);
     } finally {
+      // removeTree deletes whatever this leaves, but needs memory for every file.
+      await mirror.clear(new AbortController().signal).catch(() => undefined);
       await removeTree(path);
     }
   };
@@ -46,37 +60,26 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
 
 interface Snapshot {
   readonly deps: SnapshotDeps;
-  readonly volume: StoredVolume;
+  readonly name: string;
+  readonly from: string;
   readonly mirror: Mirror;
+  /** The file system has reflinks. */
+  readonly clones: boolean;
   readonly signal: AbortSignal;
 }
 
 async function take(snapshot: Snapshot): Promise<void> {
-  const { deps, mirror, signal, volume } = snapshot;
+  const { deps, name, signal } = snapshot;
   const { clock, containers, freezeMsMax: limitMs = FREEZE_MS_MAX } = deps;
-  const { name } = volume.record;
-  checkPlain(volume.record);
-  const finish = (): Promise<void> =>
-    whileFrozen(
-      { volume: name, containers, limitMs, clock },
-      (soon) => finalPass({ ...snapshot, signal: soon }),
-      signal,
-    );
+  const freeze = { volume: name, containers, limitMs, clock };
+  const finish = (): Promise<void> => whileFrozen(freeze, (soon) => finalPass({ ...snapshot, signal: soon }), signal);
   for (let attempt = 1; ; attempt++) {
+    await precopy(clock, () => earlyPass(snapshot));
     try {
-      await mkdir(mirror.data, { recursive: true, mode: 0o700 });
-      await mirror.open();
-      await precopy(clock, () => earlyPass(snapshot));
-      // New containers wait for the lock.
-      return await deps.volumes.copies.locked(name, finish, signal);
+      // New containers wait for the lock. An abort must not return before the pause has ended.
+      return await deps.volumes.copies.locked(name, finish, new AbortController().signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (isDiskFull(error))
-        throw new SwarmError(
-          "ResourceExhausted",
-          `the disk filled up during a snapshot of volume ${name}; free some space on the node`,
-          { cause: error },
-        );
       if (!isSwarmError(error, "DeadlineExceeded", "OutOfSequence")) throw error;
       if (attempt === ATTEMPTS_MAX)
         throw new SwarmError(
@@ -90,25 +93,30 @@ async function take(snapshot: Snapshot): Promise<void> {
 }
 
 async function earlyPass(snapshot: Snapshot): Promise<void> {
-  const { deps, mirror, signal, volume } = snapshot;
-  const from = join(volume.path, DATA);
-  const wanted = await scan(snapshot);
-  const kept = await mirror.prune("", signal);
-  await mirror.checkRoom(deps.volumes.staging, { kept, wanted, what: `a snapshot of volume ${volume.record.name}` });
+  const { clones, deps, from, mirror, name, signal } = snapshot;
+  const scanned = await scan(snapshot);
+  const kept = await mirror.prune({ source: "", final: false }, signal);
+  const wanted = clones ? { ...scanned, allocatedBytes: 0 } : scanned;
+  await mirror.checkRoom(deps.volumes.staging, { kept, wanted, what: `a snapshot of volume ${name}` });
   await syncFileSystem(from, signal);
-  checkExit(await copyLocally({ from, to: mirror.data }, signal), { final: false });
+  checkExit(await copyMissing(snapshot), { final: false });
 }
 
 async function finalPass(snapshot: Snapshot): Promise<void> {
-  const { mirror, signal, volume } = snapshot;
-  const from = join(volume.path, DATA);
+  const { from, mirror, signal } = snapshot;
   const scanned = await scan(snapshot);
-  await mirror.prune("", signal);
-  const exit = await copyLocally({ from, to: mirror.data }, signal);
+  await mirror.prune({ source: "", final: true }, signal);
+  const exit = await copyMissing(snapshot);
   if (!(await isUnchanged(from, scanned, signal))) throw disturbed("it changed while its containers were paused");
   checkExit(exit, { final: true });
 }
 
-function scan({ mirror, signal, volume }: Snapshot): Promise<TreeTotals> {
-  return scanTree(join(volume.path, DATA), (manifest) => mirror.receive(manifest), signal);
+function scan({ from, mirror, signal }: Snapshot): Promise<TreeTotals> {
+  return scanTree(from, (manifest) => mirror.receive(manifest), signal);
+}
+
+/** rsync copies whatever could not be cloned. */
+async function copyMissing({ clones, from, mirror, signal }: Snapshot): Promise<ConfinedExit> {
+  if (clones) await cloneMissing({ from, to: mirror.data }, signal);
+  return copyLocally({ from, to: mirror.data }, signal);
 }

@@ -36,12 +36,13 @@ export function shell(script: string, cwd: string): void {
   execFileSync("sh", ["-ec", script], { cwd });
 }
 
-/** `disk` makes it a file system of its own: "tmpfs", or the options of mkfs.ext4 for 64 MiB. */
+/** `disk` makes it a file system of its own: "tmpfs", "btrfs" of 256 MiB, or the options of mkfs.ext4 for 64 MiB. */
 export function temporaryDir(t: TestContext, disk?: string): string {
   const root = mkdtempSync(join(tmpdir(), "tsswarm-plain-"));
   t.after(() => shell(`grep -o '${root}/[^ ]*' /proc/mounts | sort -r | xargs -r umount -l; rm -rf ${root}`, "/"));
   mkdirSync(join(root, "dir"));
   if (disk === "tmpfs") shell("mount -t tmpfs -o size=64m tmpfs dir", root);
+  else if (disk === "btrfs") shell("truncate -s 256M disk; mkfs.btrfs -qM disk; mount -o loop disk dir", root);
   else if (disk !== undefined) shell(`truncate -s 64M disk; mkfs.ext4 -q ${disk} disk; mount -o loop disk dir`, root);
   return join(root, "dir");
 }
