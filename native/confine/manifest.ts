@@ -13,6 +13,7 @@ export interface TreeTotals {
   readonly bytes: number;
   readonly allocatedBytes: number;
   readonly entries: number;
+  readonly sparseFiles: number;
   /** Changes whenever an entry is added, removed or modified. */
   readonly digest: string;
 }
@@ -69,6 +70,12 @@ async function run({ args, consume, mounts }: Command, signal: AbortSignal): Pro
 }
 
 function totalsOf(line: string): TreeTotals {
-  const [bytes, allocated, entries, digest = ""] = line.split(" ");
-  return { bytes: Number(bytes), allocatedBytes: Number(allocated), entries: Number(entries), digest };
+  const [bytes, allocated, entries, sparse, digest = ""] = line.split(" ");
+  return {
+    bytes: Number(bytes),
+    allocatedBytes: Number(allocated),
+    entries: Number(entries),
+    sparseFiles: Number(sparse),
+    digest,
+  };
 }

@@ -23,6 +23,7 @@
 #define PATH_BYTES_MAX (PATH_MAX - 32)
 /* Two changes this close together can have the same ctime. */
 #define GRANULARITY_S 1
+#define HOLE_BYTES_MIN 4096
 #define FNV_BASIS 0xcbf29ce484222325u
 #define FNV_PRIME 0x100000001b3u
 
@@ -36,7 +37,7 @@ struct walk {
     /* File systems in memory never update the ctime for a write through mmap. */
     bool has_reliable_ctime;
     struct set unchanged, renamed;
-    uint64_t bytes, allocated, entries, digest;
+    uint64_t bytes, allocated, entries, sparse, digest;
     char path[PATH_MAX + NAME_MAX + 2];
     struct error *err;
 };
@@ -78,6 +79,7 @@ static void count(struct walk *walk, const struct stat *st) {
     walk->bytes += S_ISREG(st->st_mode) ? (uint64_t)st->st_size / links : 0;
     walk->allocated += (uint64_t)st->st_blocks * 512 / links;
     walk->entries++;
+    walk->sparse += S_ISREG(st->st_mode) && st->st_size - st->st_blocks * 512 >= HOLE_BYTES_MIN;
     walk->digest += hash(hash(FNV_BASIS, record), walk->path);
     if (walk->mode == SCAN && walk->path[0] != '\0' && is_listed(walk, st))
         printf("%s %s%c", record, walk->path, '\0');
@@ -131,8 +133,8 @@ static int run(struct walk *walk, const char *path, struct error *err) {
         return -1;
     if (result < 0 || fflush(stdout) != 0 || ferror(stdout))
         return error_make(err, errno, "listing %s", path);
-    fprintf(stderr, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIx64 "\n", walk->bytes, walk->allocated, walk->entries,
-            walk->digest);
+    fprintf(stderr, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIx64 "\n", walk->bytes, walk->allocated,
+            walk->entries, walk->sparse, walk->digest);
     return 0;
 }
 

@@ -3,7 +3,7 @@
  * records "KIND:DEVICE:INODE:CTIME:SIZE PATH". KIND is "f" for anything but a directory, and "d" for a directory that
  * may have been renamed. Files whose next change might not alter their record are left out.
  *
- * Each function prints "BYTES ALLOCATED ENTRIES DIGEST" on stderr. DIGEST changes whenever any entry's ctime does.
+ * Each function prints "BYTES ALLOCATED ENTRIES SPARSE DIGEST" on stderr. DIGEST changes with any entry's ctime.
  */
 #ifndef TSSWARM_MANIFEST_H
 #define TSSWARM_MANIFEST_H

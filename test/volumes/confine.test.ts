@@ -20,7 +20,10 @@ async function run(script: string, more: Partial<ConfinedProgram> = {}): Promise
 test("a program reaches only its directories, even through symlinks, and writes only to writable ones", async (t) => {
   const [source, target, outside] = [temporaryDir(t), temporaryDir(t), temporaryDir(t)];
   shell("echo outside > f", outside);
-  shell(`echo inside > f; ln -s ${outside} absolute; ln -s ../../../../..${outside} relative; mknod null c 1 3`, source);
+  shell(
+    `echo inside > f; ln -s ${outside} absolute; ln -s ../../../../..${outside} relative; mknod null c 1 3`,
+    source,
+  );
   assert.equal(readFileSync(join(source, "relative/f"), "utf8"), "outside\n");
   const mounts = [
     { source, target: "/from" },
@@ -28,7 +31,10 @@ test("a program reaches only its directories, even through symlinks, and writes 
   ];
   assert.equal((await run("cp /from/f /to/f && cat /to/f", { mounts })).stdout, "inside");
   for (const link of ["/from/absolute", "/from/relative", outside])
-    assert.match((await run(`cat ${link}/f || touch ${link}/new`, { mounts })).stderr, /No such file.*\n.*No such file/);
+    assert.match(
+      (await run(`cat ${link}/f || touch ${link}/new`, { mounts })).stderr,
+      /No such file.*\n.*No such file/,
+    );
   for (const dir of ["/from", "/"]) assert.match((await run(`touch ${dir}/new`, { mounts })).stderr, /Read-only/);
   assert.match((await run("cat /from/null", { mounts })).stderr, /Permission denied/);
   assert.match((await run("mount -t tmpfs none /to", { mounts })).stderr, /permission denied/i);

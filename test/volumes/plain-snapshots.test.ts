@@ -40,7 +40,11 @@ after(async () => {
   bed.remove();
 });
 
-async function runOn(t: TestContext, source: string, { readOnly = false, script = IDLE } = {}): Promise<EngineContainer> {
+async function runOn(
+  t: TestContext,
+  source: string,
+  { readOnly = false, script = IDLE } = {},
+): Promise<EngineContainer> {
   const mounts = [Mount.create({ type: Mount_Type.VOLUME, source, target: "/v", readOnly })];
   const container = await create(script, { container: { mounts } });
   t.after(() => container.remove({ force: true, volumes: true }));

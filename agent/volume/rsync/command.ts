@@ -13,7 +13,7 @@ import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 const COMMON = ["--numeric-ids", "--modify-window=-1"];
 /** The second X includes rsync's own attributes. */
 const CLIENT = [
-  "-aHAXXS",
+  "-aHAXX",
   "--whole-file",
   "--delete",
   "--info=progress2",
@@ -22,7 +22,7 @@ const CLIENT = [
   ...COMMON,
 ];
 /** What rsync 3.2 passes to its server for the options of `startReceiver`. Its errors stay on this node. */
-const SERVER = ["--server", "--sender", "--stderr=all", "-lWHogDtpAXXrSze.iLsfxCIvu", ...COMMON];
+const SERVER = ["--server", "--sender", "--stderr=all", "-lWHogDtpAXXrze.iLsfxCIvu", ...COMMON];
 /** The "remote shell" connects rsync to descriptor 3. It exits when the other end closes, and rsync waits for that. */
 const RELAY = `sh -c "exec 4<&0; cat <&4 >&3 & exec cat <&3"`;
 /** rsync sends holes as zeros. LZ4 removes them, and is faster than the connection. */
@@ -39,6 +39,8 @@ export function rsyncPath(): string {
 
 export interface CopyTarget {
   readonly to: string;
+  /** Turn zeros into holes. It is slower, and also gives up space that a database has reserved by writing zeros. */
+  readonly sparse: boolean;
   /** Receives the number of bytes copied so far. */
   readonly onProgress?: (bytes: number) => void;
 }
@@ -66,7 +68,7 @@ function startClient(
   client: CopyTarget & { readonly args: readonly string[]; readonly mounts: readonly ConfinedMount[] },
   signal: AbortSignal,
 ): ConfinedProcess {
-  const args = [...CLIENT, ...client.args, "/to/"];
+  const args = [...CLIENT, ...(client.sparse ? ["--sparse"] : []), ...client.args, "/to/"];
   const mounts = [...client.mounts, { source: client.to, target: "/to", writable: true }];
   const channel = client.mounts.length === 0;
   const rsync = startConfined({ path: rsyncPath(), args, mounts, channel, env: ENVIRONMENT }, signal);

@@ -59,9 +59,10 @@ export async function* readManifest(pipe: Readable): AsyncGenerator<Buffer, void
 }
 
 export async function readSize(pipe: Readable): Promise<TreeSize> {
-  const { allocatedBytes, bytes, entries } = await readMessage(pipe);
-  if (!isCount(allocatedBytes) || !isCount(bytes) || !isCount(entries)) throw invalidMessage("size");
-  return { allocatedBytes, bytes, entries };
+  const { allocatedBytes, bytes, entries, sparseFiles } = await readMessage(pipe);
+  if (!isCount(allocatedBytes) || !isCount(bytes) || !isCount(entries) || !isCount(sparseFiles))
+    throw invalidMessage("size");
+  return { allocatedBytes, bytes, entries, sparseFiles };
 }
 
 async function readMessage(pipe: Readable): Promise<Readonly<Record<string, unknown>>> {

@@ -48,7 +48,10 @@ export class Mirror {
   }
 
   /** Deletes what may be outdated, and returns the size of the rest. Nothing is kept from another `source`. */
-  async prune({ final, source }: { readonly source: string; readonly final: boolean }, signal: AbortSignal): Promise<TreeSize> {
+  async prune(
+    { final, source }: { readonly source: string; readonly final: boolean },
+    signal: AbortSignal,
+  ): Promise<TreeSize> {
     const older = createHash("sha256")
       .update(`${await bootId()} ${source}`)
       .digest("hex");

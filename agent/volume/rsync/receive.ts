@@ -39,7 +39,7 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     const totalBytes = Math.max(0, wanted.bytes - kept.bytes);
     const report = (bytes: number): void => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes });
     report(0);
-    await runRsync(receiving, { to: mirror.data, onProgress: report }, signal);
+    await runRsync(receiving, { to: mirror.data, sparse: wanted.sparseFiles > 0, onProgress: report }, signal);
     report(totalBytes);
   } catch (error) {
     if (!isDiskFull(error)) throw error;

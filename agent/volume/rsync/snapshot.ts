@@ -99,14 +99,14 @@ async function earlyPass(snapshot: Snapshot): Promise<void> {
   const wanted = clones ? { ...scanned, allocatedBytes: 0 } : scanned;
   await mirror.checkRoom(deps.volumes.staging, { kept, wanted, what: `a snapshot of volume ${name}` });
   await syncFileSystem(from, signal);
-  checkExit(await copyMissing(snapshot), { final: false });
+  checkExit(await copyMissing(snapshot, scanned), { final: false });
 }
 
 async function finalPass(snapshot: Snapshot): Promise<void> {
   const { from, mirror, signal } = snapshot;
   const scanned = await scan(snapshot);
   await mirror.prune({ source: "", final: true }, signal);
-  const exit = await copyMissing(snapshot);
+  const exit = await copyMissing(snapshot, scanned);
   if (!(await isUnchanged(from, scanned, signal))) throw disturbed("it changed while its containers were paused");
   checkExit(exit, { final: true });
 }
@@ -116,7 +116,7 @@ function scan({ from, mirror, signal }: Snapshot): Promise<TreeTotals> {
 }
 
 /** rsync copies whatever could not be cloned. */
-async function copyMissing({ clones, from, mirror, signal }: Snapshot): Promise<ConfinedExit> {
+async function copyMissing({ clones, from, mirror, signal }: Snapshot, scanned: TreeTotals): Promise<ConfinedExit> {
   if (clones) await cloneMissing({ from, to: mirror.data }, signal);
-  return copyLocally({ from, to: mirror.data }, signal);
+  return copyLocally({ from, to: mirror.data, sparse: scanned.sparseFiles > 0 }, signal);
 }

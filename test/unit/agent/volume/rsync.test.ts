@@ -17,7 +17,7 @@ import { precopy } from "../../../../agent/volume/rsync/mirror.ts";
 import { isDiskFull } from "../../../../proto/base/disk-full.ts";
 
 const OFFER = { labels: { a: "b" }, createdAtMs: 5, lineage: "l", bootId: "boot" };
-const SIZE = { bytes: 1, allocatedBytes: 2, entries: 3 };
+const SIZE = { bytes: 1, allocatedBytes: 2, entries: 3, sparseFiles: 0 };
 
 async function framed(text: string): Promise<Readable> {
   const pipe = new PassThrough();
