@@ -5,13 +5,13 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
-import type { EngineContainer } from "../../engine/types.ts";
 import type { LocalVolumes } from "../local.ts";
+import type { Writer } from "../rsync/freeze.ts";
 import type { JobHandler } from "../types.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
-  readonly containers: () => readonly EngineContainer[];
+  readonly containers: () => readonly Writer[];
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;

@@ -56,7 +56,8 @@ async function copy({ clock, random, volumes }: CopyDeps, run: JobRun): Promise<
     const backoff = new Backoff({ ...RETRY_MS, random });
     for (;;) {
       try {
-        return await attempt();
+        await attempt();
+        return;
       } catch (error) {
         signal.throwIfAborted();
         const isTransient = isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled");

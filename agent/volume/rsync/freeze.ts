@@ -1,14 +1,18 @@
 // Pauses the containers that can write to a volume, for a limited time. A watchdog process unpauses them if the daemon
 // dies or hangs.
 
-import { startThawWatchdog } from "../../../native/index.ts";
+import { type Container, startThawWatchdog } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { Mount_Type } from "../../../proto/gen/specs.ts";
-import type { EngineContainer } from "../../engine/types.ts";
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 
-export type Writer = Pick<EngineContainer, "pauseBriefly" | "running" | "view">;
+/** A task or standalone container, as the engine presents it. */
+export interface Writer {
+  view(): { readonly name: string; readonly mounts: readonly { readonly mount: Mount }[] };
+  running(): Container | undefined;
+  pauseBriefly(): Promise<() => Promise<void>>;
+}
 
 export interface Freeze {
   readonly volume: string;

@@ -25,17 +25,18 @@ export interface Sending {
 /** The caller ends the pipe, which tells the target that the pass succeeded here. */
 export async function sendVolume(sending: Sending, signal: AbortSignal): Promise<void> {
   const { copies, name, pipe, work } = sending;
-  const { abort, release, signal: connected } = childSignal(signal);
-  const onClose = (): void => abort(pipe.errored ?? new SwarmError("Unavailable", "the target node disconnected"));
+  const connected = childSignal(signal);
+  const onClose = (): void =>
+    connected.abort(pipe.errored ?? new SwarmError("Unavailable", "the target node disconnected"));
   pipe.once("close", onClose);
   try {
     rsyncPath();
     checkPlain(copies.find(name).record);
     if (work.final) await copies.seal(name, work.epoch, signal);
-    await copies.pinned({ name, reason: "a move" }, () => sendPass(sending, connected), signal);
+    await copies.pinned({ name, reason: "a move" }, () => sendPass(sending, connected.signal), signal);
   } finally {
     pipe.off("close", onClose);
-    release();
+    connected.release();
   }
 }
 

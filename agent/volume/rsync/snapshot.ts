@@ -77,7 +77,8 @@ async function take(snapshot: Snapshot): Promise<void> {
     await precopy(clock, () => earlyPass(snapshot));
     try {
       // New containers wait for the lock. An abort must not return before the pause has ended.
-      return await deps.volumes.copies.locked(name, finish, new AbortController().signal);
+      await deps.volumes.copies.locked(name, finish, new AbortController().signal);
+      return;
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error, "DeadlineExceeded", "OutOfSequence")) throw error;
