@@ -20,7 +20,10 @@ export interface JobRun extends VolumeJobAssignment {
   readonly signal: AbortSignal;
   /** Cheap to call: the leader gets the latest value about once a second. */
   readonly progress: (progress: JobProgress) => void;
-  /** Opens a byte stream to the peer's `serve`. It fails with the peer's error, and ends only once that has succeeded. */
+  /**
+   * Opens a byte stream to the peer's `serve`, which replaces any earlier one. It fails with the peer's error, and ends
+   * only once `serve` has succeeded.
+   */
   readonly connect: () => Promise<Duplex>;
 }
 

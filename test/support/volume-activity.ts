@@ -2,7 +2,7 @@
 
 import { BackupState } from "../../proto/gen/backups.ts";
 import { VolumeMove } from "../../proto/gen/volume-moves.ts";
-import { VolumeCopy, VolumeDisk_State } from "../../proto/gen/volumes.ts";
+import { VolumeCopy, VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
 
 type Stored<T> = ReturnType<typeof withMeta<T & Pick<VolumeCopy, "meta">>>;
@@ -17,7 +17,7 @@ export function homeCopy(): Stored<VolumeCopy> {
 }
 
 export function replicaCopy(replicatedAtMs: number): Stored<VolumeCopy> {
-  const disk = { ...DISK, state: VolumeDisk_State.REPLICA, replicatedAtMs };
+  const disk = VolumeDisk.create({ ...DISK, state: VolumeDisk_State.REPLICA, replicatedAtMs });
   return { ...homeCopy(), id: "n2.data", nodeId: "n2", hostname: "w2", disk };
 }
 

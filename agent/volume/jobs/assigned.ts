@@ -1,6 +1,6 @@
 // The volume jobs that the leader has assigned to this node, as the one that runs them or as their peer.
 
-import { withDeadline } from "../../../proto/base/abort.ts";
+import { type ChildAbort, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
@@ -21,6 +21,8 @@ export interface AssignedJob {
   latest: VolumeJobAssignment;
   /** Aborts when the job is removed, or when the leader has it as finished. */
   readonly abort: AbortController;
+  /** On the peer: the latest connection. */
+  served?: ChildAbort;
 }
 
 export class AssignedJobs {
@@ -61,7 +63,7 @@ export class AssignedJobs {
       const before = this.#jobs.get(job.id);
       // A leader that lost the outcome, by a forced new cluster, gets it from another run.
       const known = before?.abort.signal.aborted === true ? undefined : before;
-      const assigned = known ?? { job, latest: item.value, abort: new AbortController() };
+      const assigned: AssignedJob = known ?? { job, latest: item.value, abort: new AbortController() };
       // A new leader does not know the peer's address until the peer has connected to it.
       const isUnknown = item.value.peerAddr === "" && item.value.peerProblem === "";
       assigned.latest = isUnknown ? { ...item.value, peerAddr: assigned.latest.peerAddr } : item.value;

@@ -21,7 +21,6 @@ import { type JobLeader, JobReports } from "./reports.ts";
 import { StagedSweeper } from "./staged-sweeper.ts";
 
 const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
-const PIPES_PER_JOB_MAX = 8;
 const FIRST_FRAME_MS_MAX = 10_000;
 const STOP_MS_MAX = 10_000;
 
@@ -142,8 +141,12 @@ export class VolumeJobs {
 
   async *#serve(input: AsyncIterable<PipeFrame>, context: CallContext): AsyncGenerator<PipeFrame, void, undefined> {
     const requests = input[Symbol.asyncIterator]();
-    const { abort, job } = await this.#authorize(requests, context);
+    const assigned = await this.#authorize(requests, context);
+    const { abort, job } = assigned;
     const call = childSignal(abort.signal);
+    // The caller may have restarted, long before its previous connection times out.
+    assigned.served?.abort(new SwarmError("Cancelled", "a newer connection for the volume job replaced this one"));
+    assigned.served = call;
     const hangUp = (): void => call.abort(context.signal.reason);
     context.signal.addEventListener("abort", hangUp, { once: true });
     const serve = async (pipe: Duplex, signal: AbortSignal): Promise<void> => {
@@ -181,8 +184,6 @@ export class VolumeJobs {
     const { nodeId, peerNodeId } = assigned.job;
     if (caller.kind !== "node" || caller.nodeId !== nodeId || peerNodeId !== this.#member?.nodeId)
       throw new SwarmError("PermissionDenied", "the volume job is not between these two nodes");
-    if (this.#activities.jobs().filter(({ id }) => id === jobId).length >= PIPES_PER_JOB_MAX)
-      throw new SwarmError("ResourceExhausted", `a volume job can have at most ${PIPES_PER_JOB_MAX} connections`);
     return assigned;
   }
 }

@@ -112,7 +112,7 @@ test("both nodes check that the other is the one in the job", async (t) => {
   await assert.rejects(wrongPeer.connect(), { code: "Unavailable" });
 });
 
-for (const [what, cut] of Object.entries({
+for (const [what, cut] of Object.entries<(both: Pair) => void>({
   "removing the job from the peer": ({ source }: Pair) => source.assign([]),
   "removing the job from the caller": ({ target }: Pair) => target.assign([]),
   "stopping the peer's listener": ({ server }: Pair) => void server.close(0),
@@ -131,6 +131,17 @@ for (const [what, cut] of Object.entries({
     await failed;
     await spinUntil(() => isAborted);
   });
+
+test("a new connection is served only after the previous one has been aborted and has ended", async (t) => {
+  const steps: string[] = [];
+  const { connect } = await pair(t, async (_job, _pipe, signal) => {
+    if (steps.push("start") === 1) await aborted(signal).then(() => settled(50));
+    steps.push("end");
+  });
+  const first = assert.rejects(text(await connect()), /a newer connection/);
+  await Promise.all([first, text(await connect())]);
+  assert.deepEqual(steps, ["start", "end", "start", "end"]);
+});
 
 test("a slow reader holds the peer back", async (t) => {
   const chunk = Buffer.alloc(MIB / 16);

@@ -8,6 +8,7 @@ import { volumeFamilies } from "../../../../manager/metrics/volumes.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import type { WriteTx } from "../../../../manager/store/tx.ts";
 import { createJob } from "../../../../manager/volumes/jobs.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
 import { Webhook } from "../../../../proto/gen/alerts.ts";
 import { ReplicateWork } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
@@ -21,7 +22,7 @@ const MINUTE_MS = 60_000;
 /** Runs only the two alert passes, at the times that they request. */
 class Leader {
   nowMs = Date.UTC(2030, 0, 1);
-  readonly store: Store = memoryStore({ now: () => this.nowMs });
+  readonly store: Store = memoryStore({ ...systemClock, now: () => this.nowMs });
   #ids = 0;
   readonly #passes = [AlertPass, AnnouncePass].map((Pass) => new Pass(() => `id${(this.#ids += 1)}`));
 

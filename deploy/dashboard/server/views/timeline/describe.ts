@@ -9,7 +9,7 @@ type Attributes = Readonly<Record<string, string>>;
 
 /** Events of these types are routine unless they report a failure. */
 export const ROUTINE_TYPES: ReadonlySet<string> = new Set(
-  "task container step revision version attachment delivery".split(" "),
+  "task container step revision version attachment delivery volume_job".split(" "),
 );
 const ROUTINE_ACTIONS = /^(connect|disconnect|mount|unmount|removing|deploying|prune|pending)$/;
 const FIELDS_MAX = 4;

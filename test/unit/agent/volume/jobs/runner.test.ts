@@ -12,6 +12,7 @@ import {
   CopyWork,
   ReplicateWork,
   VolumeJob,
+  VolumeJobAssignment,
   type VolumeJobReport,
   VolumeJobStatus,
   VolumeJobStatus_State,
@@ -188,7 +189,7 @@ test("staged copies are swept only after an assignment, and those awaiting activ
   for (const { resolve } of w.started) resolve({});
   await settled();
   const { REMOVE, UPDATE } = AssignmentChange_Action;
-  const removed = (id: string) => ({ job: job(id, undefined), peerAddr: "", peerName: "", peerProblem: "" });
+  const removed = (id: string): VolumeJobAssignment => VolumeJobAssignment.create({ job: { id } });
   w.jobs.take({
     type: AssignmentsMessage_Type.INCREMENTAL,
     changes: [
