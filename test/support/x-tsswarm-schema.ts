@@ -10,6 +10,7 @@ import {
 import type { TypedRow } from "../../proto/fields/table.ts";
 import { type TypeName, rangeOf, typeOf } from "../../proto/fields/values.ts";
 import { AUTOSCALE_REPLICAS } from "../../proto/fields/autoscale.ts";
+import { KEEP_MAX, KEEP_RULES } from "../../proto/model/volume/backup-schedule.ts";
 
 const DURATION = String.raw`(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+)`;
 const VARIABLE = { $ref: "#/definitions/variable" };
@@ -89,6 +90,31 @@ const ROUTE_FORMS: readonly object[] = [
   },
 ];
 
+const COUNT = { anyOf: [{ type: "integer", minimum: 0, maximum: KEEP_MAX }, matching(String.raw`\d+`), VARIABLE] };
+const CLOSED = { patternProperties: { "^x-": true }, additionalProperties: false };
+
+const BACKUP = {
+  type: "object",
+  required: ["destination", "schedule"],
+  properties: {
+    destination: { description: "The name of a backup destination.", type: "string" },
+    schedule: settingSchema({ type: "cron", ...NO_COLUMNS }),
+    keep: { type: "object", properties: Object.fromEntries(KEEP_RULES.map((rule) => [rule, COUNT])), ...CLOSED },
+  },
+  ...CLOSED,
+};
+
+const VOLUME = {
+  type: ["object", "null"],
+  properties: {
+    [EXTENSION]: {
+      type: ["object", "null"],
+      properties: { backup: { description: "When and where the volume is backed up.", ...oneOrList([BACKUP]) } },
+      ...CLOSED,
+    },
+  },
+};
+
 export function xTsswarmSchema(): object {
   const properties = {
     ...Object.fromEntries(EXTENSION_SETTINGS.map(({ name, row }) => [name, settingSchema(row)])),
@@ -130,7 +156,7 @@ export function xTsswarmSchema(): object {
     $comment: "Generated from proto/fields. Do not edit.",
     title: "tsswarm extensions in a stack file",
     type: "object",
-    properties: { services: { type: "object", additionalProperties: service } },
+    properties: { services: { type: "object", additionalProperties: service }, volumes: { type: ["object", "null"], additionalProperties: VOLUME } },
     definitions: {
       [EXTENSION]: {
         description: "Service settings that Compose does not have.",

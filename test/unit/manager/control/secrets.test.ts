@@ -47,6 +47,7 @@ function secretive(kind: Kind): { readonly id: string } {
   const base = {
     id: kind,
     ...(kind === "certificate" && { order: {} }),
+    ...(kind === "backupDestination" && { repository: {} }),
     ...(kind === "issuer" && { kind: Issuer_Kind.INTERNAL }),
   };
   const whole = KINDS[kind].normalize(KINDS[kind].message.create(base) as never);

@@ -1,0 +1,159 @@
+// A fake cluster with the leader's backup worker, repositories in memory, and the CLI connected to its API.
+
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { type ControlDeps, createControl } from "../../manager/control/create-control.ts";
+import { BackupWorker } from "../../manager/leader/backup-worker.ts";
+import { deployerControl } from "../../manager/users/deployer/control.ts";
+import type { SwarmError } from "../../proto/base/errors.ts";
+import { seededRandom } from "../../proto/base/random.ts";
+import { BackupRepository } from "../../proto/gen/backup-specs.ts";
+import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
+import { User, UserRole } from "../../proto/gen/users.ts";
+import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
+import { normalizeUser } from "../../proto/model/users/user.ts";
+import { isFinished } from "../../proto/model/volume/jobs.ts";
+import type { NormalizedBackupState } from "../../proto/model/volume/objects.ts";
+import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
+import { EpochCluster } from "./epoch-cluster.ts";
+import { ManualClock } from "./manual-clock.ts";
+import { LOCAL, clientOf } from "./network-control.ts";
+import { type CommandOutcome, runCommand } from "./run-command.ts";
+
+const ROUNDS_MAX = 2_000;
+
+export class BackupCluster extends EpochCluster {
+  /** The contents of the one repository, oldest first. */
+  backups: StoredBackup[] = [];
+  /** The repository calls so far, such as "forget data". */
+  readonly calls: string[] = [];
+  /** The error that each repository method throws. */
+  readonly errors: Map<keyof Repositories, SwarmError> = new Map();
+  readonly #clock = new ManualClock(this.nowMs);
+  readonly #random = seededRandom(7);
+  #term = new AbortController();
+  #count = 0;
+
+  /** It has the destination "disk". */
+  static async open(t: TestContext): Promise<BackupCluster> {
+    const cluster = new BackupCluster();
+    for (const { id } of cluster.view.nodes.all()) cluster.setRestic(id, true);
+    cluster.newLeader();
+    t.after(() => cluster.#term.abort());
+    const repository = BackupRepository.create({ url: "/backups" });
+    await createControl(cluster.deps).addBackupDestination({ name: "disk", passphrase: "hush", repository }, LOCAL);
+    return cluster;
+  }
+
+  get deps(): ControlDeps {
+    return {
+      ...{ store: this.store, clock: this.#clock, random: this.#random, repositories: this.#repositories },
+      members: () => [],
+      playOut: () => Promise.resolve([]),
+      rotateTokens: (rootCa) => rootCa,
+      streams: { connect: () => assert.fail("no stream is wanted here") },
+    };
+  }
+
+  setRestic(id: string, restic: boolean): void {
+    const volumeSupport = VolumeSupport.create({ btrfs: true, restic });
+    this.changeNode(id, (node) => ({ ...node, description: { ...node.description, volumeSupport } }));
+  }
+
+  override newLeader(): void {
+    super.newLeader();
+    this.#term.abort();
+    this.#term = new AbortController();
+    const images = { isUnpublished: () => false };
+    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a", images }).run(this.#term.signal);
+  }
+
+  /** Lets `ms` pass, and the passes and the worker do what they can. */
+  async pass(ms = 0): Promise<void> {
+    this.nowMs += ms;
+    await this.#clock.advance(ms);
+    for (let version = -1; version !== this.view.version; await this.#clock.advance(0)) {
+      version = this.view.version;
+      this.settle();
+    }
+  }
+
+  /** Runs `tsswarm volume ...` as an admin, or as the deployer of `stack`. Standard input holds a secret. */
+  async cli(line: string, stack?: string): Promise<CommandOutcome> {
+    const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: [stack ?? ""] as readonly string[] };
+    const user = normalizeUser(User.fromPartial({ id: "u1", spec }));
+    const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
+    const ended: CommandOutcome[] = [];
+    const running = runCommand(["volume", ...line.split(" ")], { control, input: "hush\n", now: () => this.nowMs });
+    void running.then((outcome) => ended.push(outcome));
+    for (let round = 0; round < ROUNDS_MAX && ended.length === 0; round += 1) await this.pass();
+    await this.pass();
+    return ended[0] ?? assert.fail(`volume ${line} does not end`);
+  }
+
+  async ok(line: string, stack?: string): Promise<string> {
+    const { code, err, out } = await this.cli(line, stack);
+    assert.equal(code, 0, err);
+    return out;
+  }
+
+  async fails(line: string, message: RegExp, stack?: string): Promise<void> {
+    const { code, err } = await this.cli(line, stack);
+    assert.match(err, message);
+    assert.equal(code, 1);
+  }
+
+  state(volume: string): NormalizedBackupState {
+    return this.view.backupStates.byVolume(volume)[0] ?? assert.fail(`${volume} has no backup state`);
+  }
+
+  /** Adds a backup to the repository, and returns its ID. */
+  addBackup(values: Partial<StoredBackup>): string {
+    const id = String((this.#count += 1)).padStart(8, "0").padEnd(64, "f");
+    const plain = { kind: "volume", volume: "", stack: "", node: "", clusterId: "", series: "own" } as const;
+    const counts = { createdAtMs: this.nowMs + this.#count, sizeBytes: 5, entries: 1, capacityBytes: 0 };
+    this.backups.push({ id, ...plain, ...counts, ...values });
+    return id;
+  }
+
+  override step(): boolean {
+    const job = this.view.volumeJobs.all().find((each) => {
+      const works = this.view.nodes.get(each.nodeId)?.status.state === NodeStatus_State.READY;
+      const isFaulty = this.silent.has(each.nodeId) || this.broken.has(each.nodeId);
+      return each.work?.$case === "backup" && !isFinished(each) && works && !isFaulty;
+    });
+    if (job === undefined) return super.step();
+    const stack = /^([a-z]+)_/.exec(job.volume)?.[1] ?? "";
+    const snapshotId = this.addBackup({ volume: job.volume, node: job.nodeId, stack });
+    const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, snapshotId, totalBytes: 5 };
+    this.commit((tx) => tx.volumeJobs.update({ ...job, status }));
+    return true;
+  }
+
+  #call<T>(method: keyof Repositories, subject: string, result: () => T): Promise<T> {
+    this.calls.push(`${method} ${subject}`.trim());
+    const error = this.errors.get(method);
+    return error === undefined ? Promise.resolve(result()) : Promise.reject(error);
+  }
+
+  readonly #repositories: Repositories = {
+    connect: (repository) =>
+      this.#call("connect", repository.url, () => ({ ...repository, password: "node-key", series: "own" })),
+    removeKey: () => this.#call("removeKey", "", () => undefined),
+    list: (_repository, volume) =>
+      this.#call("list", volume ?? "", () => ({
+        backups: this.backups.filter((each) => volume === undefined || each.volume === volume).toReversed(),
+        isTruncated: false,
+      })),
+    forget: (_repository, { keep, stack, volume }) =>
+      this.#call("forget", volume, () => {
+        const own = this.backups.filter((each) => each.volume === volume && each.stack === (stack ?? each.stack));
+        const old = own.slice(0, -keep.last);
+        this.backups = this.backups.filter((each) => !old.includes(each));
+        return old.length;
+      }),
+    prune: () => this.#call("prune", "", () => undefined),
+    storeState: () => this.#call("storeState", "", () => ({ id: this.addBackup({ kind: "cluster" }), sizeBytes: 5 })),
+    fetchState: () => assert.fail("the leader never fetches a state"),
+  };
+}

@@ -1,0 +1,44 @@
+// The backup schedules of a stack file's volumes.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { printProject } from "../../../../../deploy/docker/compose/print.ts";
+import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
+import { backupSchedulesOf, printBackupSchedule } from "../../../../../proto/model/volume/backup-schedule.ts";
+import { projectOf, shop, specOf, web } from "./support/project.ts";
+
+const NIGHTLY = "{destination: offsite, schedule: '0 3 * * *', keep: {daily: 7, last: 2}}";
+const PRINTED = 'shop_data to offsite at "0 3 * * *", keeping last 2, 7 daily';
+
+function file(backup: string, services = web("volumes: [data:/data]")): string {
+  return `${services}volumes:\n  data:\n    x-tsswarm: {backup: ${backup}}\n`;
+}
+
+const schedules = (text: string, name?: string): readonly string[] =>
+  backupSchedulesOf(specOf(text, name)).map(printBackupSchedule);
+
+test("the services that write to a volume get its schedules, also after stack config", () => {
+  const reader = "  reader:\n    image: nginx\n    volumes: [data:/data:ro]\n";
+  const text = file(`[${NIGHTLY}, {destination: disk, schedule: '@hourly'}]`, web("volumes: [data:/data]") + reader);
+  const expected = [PRINTED, 'shop_data to disk at "@hourly", keeping all'];
+  assert.deepEqual(schedules(text), expected);
+  assert.deepEqual(schedules(printProject(projectOf(text))), expected);
+  // Present but empty, which removes the service's schedules.
+  assert.deepEqual(specOf(text, "shop_reader").backups, { schedules: [] });
+});
+
+test("a plan shows a schedule as one line", () => {
+  assert.deepEqual(specDifferences(specOf(file("[]")), specOf(file(NIGHTLY))), [`+ backups: ${PRINTED}`]);
+});
+
+test("a schedule that cannot work is rejected with its line, and one that is unused is reported", () => {
+  for (const [text, message] of [
+    [file("{schedule: '@daily'}"), /destination is required/],
+    [file("{destination: d, schedule: '0 0 30 2 *'}"), /compose\.yml:7.*matches no date/],
+    [file("{destination: d, schedule: '@daily', keep: {days: 7}}"), /Additional property days/],
+    [file(NIGHTLY, web("volumes: [data:/data]", "deploy: {mode: global}")), /each node has its own copy/],
+    [file(NIGHTLY, web("volumes: [data:/data]", "deploy: {replicas: 2}")), /use one replica/],
+  ] as const)
+    assert.throws(() => shop(text), message);
+  assert.match(shop(file(NIGHTLY, web())).notes.join(), /volume data is not backed up: no service mounts it/);
+});

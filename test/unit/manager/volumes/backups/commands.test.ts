@@ -1,0 +1,166 @@
+// The commands for destinations and single backups, the schedules in service specs, and what a deployer may do.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createControl } from "../../../../../manager/control/create-control.ts";
+import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { BackupRepository, BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
+import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
+import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { Bench, assertDenied, service } from "../../users/deployer/support/bench.ts";
+
+const daily = (volume: string, destination = "disk"): Pick<ServiceSpec, "backups"> => ({
+  backups: { schedules: [BackupSchedule.create({ volume, destination, cron: "@daily" })] },
+});
+
+test("a destination is stored only if it is valid and its repository opens", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  for (const [words, message] of [
+    ["disk /other", /disk already exists/],
+    ["new /backups/", /disk already uses this location/],
+    ["a/b /other", /destination "a\/b" is not valid/],
+    ["new backups", /must be s3:\/\/BUCKET\/PREFIX or an absolute path/],
+    ["new s3://", /must be s3:\/\/BUCKET\/PREFIX or an absolute path/],
+    ["new s3://bucket --endpoint s3.test", /a bucket needs credentials/],
+    ["new s3://bucket --endpoint https://me:word@s3.test", /^invalid --endpoint: [^@]*$/],
+    ["new s3://bucket --secret-access-key-file -", /only one file can be read from STDIN/],
+    ["new /other --access-key-id key", /a directory takes no access key/],
+  ] as const)
+    await cluster.fails(`destination add ${words} --passphrase-file -`, message);
+  assert.deepEqual(cluster.calls, ["connect /backups"]);
+  cluster.errors.set("connect", new SwarmError("PermissionDenied", "wrong passphrase"));
+  await cluster.fails("destination add new /other --passphrase-file -", /wrong passphrase/);
+  await cluster.fails("destination update disk /other", /wrong passphrase/);
+  assert.equal(await cluster.ok("destination ls --format {{.Name}}{{.Repository}}"), "disk/backups\n");
+});
+
+test("responses have no secrets, and an update keeps what it does not give", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const control = createControl(cluster.deps);
+  const repository = BackupRepository.create({ url: "s3:http://s3.test/b", accessKeyId: "id", secretAccessKey: "hush" });
+  const added = await control.addBackupDestination({ name: "s3", repository, passphrase: "hush" }, LOCAL);
+  assert.match(added.warnings.join(), /plain HTTP/);
+  await cluster.ok("destination update s3 --access-key-id other");
+  const { accessKeyId, secretAccessKey } = cluster.view.backupDestinations.byName("s3")[0]?.repository ?? {};
+  assert.deepEqual([accessKeyId, secretAccessKey], ["other", "hush"]);
+  await cluster.fails("backup --cluster-state", /choose one of disk, s3 with --to/);
+  const listed = await Array.fromAsync(control.listBackupDestinations({}, LOCAL));
+  const removed = await control.removeBackupDestination({ ref: "s3" }, LOCAL);
+  assert.doesNotMatch(JSON.stringify([added, listed, removed]), /hush|node-key/);
+});
+
+test("a destination without its secrets fails visibly until it is updated", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  await cluster.ok("backup --cluster-state --schedule @hourly");
+  cluster.commit((tx) => tx.backupDestinations.all().map((each) => tx.backupDestinations.update({ ...each, passphrase: "" })));
+  await cluster.pass(3_600_000);
+  assert.match(cluster.state("").error, /without its secrets: set them with "tsswarm volume destination update disk"/);
+  await cluster.fails("backups", /without its secrets/);
+  await cluster.fails("destination update disk", /a passphrase is required/);
+  await cluster.ok("destination update disk --passphrase-file -");
+  await cluster.pass(60_000);
+  assert.equal(cluster.state("").error, "");
+  await cluster.fails("destination rm disk", /remove the schedules of the cluster's state/);
+  await cluster.ok("backup --cluster-state --schedule none");
+  await cluster.ok("destination rm disk");
+  assert.deepEqual([cluster.calls.at(-1), cluster.backups.length, cluster.view.backupStates.count()], ["removeKey", 1, 0]);
+});
+
+test("volume backup succeeds only if the backup exists", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [local("data")]);
+  assert.equal(await cluster.ok("backup data"), "Backed up volume data (5B) to disk as 00000001.\n");
+  assert.equal(await cluster.ok("backup --cluster-state -q"), "00000002\n");
+  assert.equal(await cluster.ok("backups -q"), "00000002\n00000001\n");
+  assert.equal(await cluster.ok("backups data -q"), "00000001\n");
+  cluster.broken.set("a", "no space");
+  await cluster.fails("backup data", /the backup of volume data failed: on node host-a: no space/);
+  cluster.errors.set("storeState", new SwarmError("Unavailable", "no route"));
+  await cluster.fails("backup --cluster-state", /the backup of the cluster's state failed: no route/);
+  await cluster.fails("backup typo", /no node has volume typo/);
+  await cluster.fails("backup data --node b", /that node does not have volume data/);
+  await cluster.fails("backup", /specify a volume, or --cluster-state/);
+  await cluster.fails("backup ", /volume name/);
+  await cluster.fails("backup data --keep-last 1", /--keep-last needs a --schedule/);
+  await cluster.fails("backup data --schedule nightly", /invalid schedule/);
+  await cluster.fails("backup data --schedule none", /has no schedule/);
+  await cluster.pass(3_600_000);
+  assert.equal(cluster.view.backupStates.count(), 0);
+});
+
+test("volume backup waits for one that started earlier, and then makes its own", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [local("data")]);
+  cluster.silent.add("a");
+  await cluster.ok("backup data -d");
+  await cluster.fails("backup data -d", /already in progress/);
+  await cluster.fails("destination rm disk", /wait for the backup of volume data/);
+  const second = cluster.ok("backup data -q");
+  for (let turn = 0; turn < 5; turn += 1) await cluster.pass();
+  cluster.silent.clear();
+  assert.equal(await second, "00000002\n");
+});
+
+test("a service's schedules are checked, kept by other updates, and restart no task", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const control = createControl(cluster.deps);
+  const spec = specOf("db", [local("data")]);
+  const update = async (next: ServiceSpec): Promise<number | undefined> => {
+    const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
+    await control.updateService({ ...request, spec: next }, LOCAL);
+    await cluster.pass();
+    return cluster.service("db").spec.backups?.schedules.length;
+  };
+  const { id } = cluster.start("db", [local("data")]);
+  await assert.rejects(update({ ...spec, ...daily("data", "tape") }), /backup destination tape does not exist/);
+  await assert.rejects(update({ ...spec, ...daily("other") }), /the service does not mount it/);
+  const wide = specOf("web", [local("files")], { replicas: 2, ...daily("files") });
+  await assert.rejects(control.createService({ spec: wide }, LOCAL), /one copy of it on each node/);
+  assert.equal(await update({ ...spec, ...daily("data") }), 1);
+  assert.equal(await update(spec), 1);
+  assert.equal(await update({ ...spec, backups: { schedules: [] } }), undefined);
+  assert.equal(await update({ ...spec, ...daily("data") }), 1);
+  assert.equal(cluster.first("db").id, id);
+  assert.equal(await update(specOf("db", [])), undefined);
+});
+
+test("a deployer backs up, lists and restores only the volumes of their stack", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  for (const stack of ["shop", "bank"]) {
+    cluster.start(`${stack}_db`, [local(`${stack}_data`)], { labels: { [STACK_LABEL]: stack } });
+    await cluster.ok(`backup ${stack}_data`, stack);
+  }
+  await cluster.ok("backup --cluster-state");
+  cluster.addBackup({ volume: "shop_data", stack: "bank" });
+  assert.equal(await cluster.ok("backups -q", "shop"), "00000001\n");
+  await cluster.fails("restore shop_data --as shop_x --backup 00000004", /has no backup/, "shop");
+  for (const line of [
+    ...["backup bank_data", "backup --cluster-state", "backups bank_data", "backups --cluster-state"],
+    ...["restore bank_data --as shop_x", "restore shop_data --as bank_x", "restore bank_data --cancel"],
+    ...["backup shop_data --schedule @daily", "destination ls", "destination rm disk"],
+  ])
+    await cluster.fails(line, /user ci \(deployer\)/, "shop");
+  cluster.createService("bank_x", specOf("bank_x", [local("shop_x")], { replicas: 0 }));
+  await cluster.fails("restore shop_data --as shop_x", /which service bank_x uses/, "shop");
+  for (const id of ["a", "b", "c"]) cluster.silent.add(id);
+  await cluster.ok("backup shop_data -d", "shop");
+  await cluster.ok("restore shop_data --as shop_old -d", "shop");
+  const stacks = cluster.view.volumeJobs.all().map(({ work }) => work && "stack" in work.value && work.value.stack);
+  assert.deepEqual(stacks, ["shop", "shop"]);
+});
+
+test("a deployer cannot schedule backups of a volume that they were only granted", async (t) => {
+  const bench = await Bench.open();
+  const [destination] = (await BackupCluster.open(t)).view.backupDestinations.all();
+  bench.fake.commit((tx) => tx.backupDestinations.create(destination ?? assert.fail()));
+  bench.allow("volume=bank_data");
+  const mounts = [local("shop_data"), local("bank_data")];
+  await assertDenied(bench.create(service({ mounts }, {}, daily("bank_data"))), /scheduling backups of volume bank_data/);
+  await bench.create(service({ mounts }, {}, daily("shop_data")));
+  bench.fake.run();
+  assert.deepEqual(bench.fake.view.backupStates.all().map(({ stack }) => stack), ["shop"]);
+});

@@ -1,0 +1,158 @@
+// `volume restore`: which backup and node it chooses, what it refuses, and that a failure changes nothing.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { RestoreHold } from "../../../../../proto/gen/objects.ts";
+import type { RestoreWork } from "../../../../../proto/gen/volume-jobs.ts";
+import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { local, specOf } from "../../../../support/volume-cluster.ts";
+
+/** Service db runs on node a with volume data, which has one backup. */
+async function backedUp(t: TestContext): Promise<BackupCluster> {
+  const cluster = await BackupCluster.open(t);
+  assert.equal(cluster.start("db", [local("data")]).nodeId, "a");
+  await cluster.ok("backup data");
+  return cluster;
+}
+
+async function stopDb(cluster: BackupCluster): Promise<void> {
+  cluster.scale("db", 0);
+  await cluster.pass();
+}
+
+function restoreWork(cluster: BackupCluster): RestoreWork {
+  const work = cluster.view.volumeJobs.all()[0]?.work;
+  return work?.$case === "restore" ? work.value : assert.fail("there is no restore job");
+}
+
+test("a volume with data is replaced only with --overwrite, and never under a task", async (t) => {
+  const cluster = await backedUp(t);
+  for (const flags of ["", " --overwrite", " --overwrite --node b"])
+    await cluster.fails(`restore data${flags}`, /task db\.1 uses volume data: stop it with "tsswarm service scale db=0"/);
+  await stopDb(cluster);
+  for (const flags of ["", " --node b"])
+    await cluster.fails(`restore data${flags}`, /has data on host-a: add --overwrite/);
+  assert.match(await cluster.ok("restore data --overwrite"), /Restored volume data on host-a\. It is the home of db\./);
+  assert.deepEqual(cluster.jobs(), []);
+  await cluster.ok("restore data --overwrite --node b");
+  assert.deepEqual(cluster.copies("data"), ["a: stale", "b: db"]);
+});
+
+test("--as restores beside a running service, but not over another volume", async (t) => {
+  const cluster = await backedUp(t);
+  const { id } = cluster.first("db");
+  await cluster.ok("restore data --as old");
+  assert.deepEqual(cluster.states("old"), ["b: active"]);
+  assert.equal(cluster.first("db").id, id);
+  await cluster.fails("restore data --as old", /volume old has data on host-b/);
+  assert.equal(cluster.start("reader", [local("old")]).nodeId, "b");
+});
+
+test("a home that is down needs a decision, and a removed one does not", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.lose("a");
+  await cluster.fails("restore data", /which is down .* "tsswarm node rm host-a" if it is lost, or add --overwrite/);
+  cluster.removeNode("a");
+  cluster.setRestic("b", false);
+  await cluster.ok("restore data");
+  assert.equal(cluster.first("db").nodeId, "c");
+});
+
+test("with --overwrite, a home that was down returns with a retired copy", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.lose("a");
+  await cluster.ok("restore data --overwrite");
+  assert.equal(cluster.first("db").nodeId, "b");
+  cluster.bringBack("a");
+  await cluster.pass();
+  assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
+});
+
+test("a missing directory is restored in place", async (t) => {
+  const cluster = await backedUp(t);
+  await stopDb(cluster);
+  cluster.disks.clear();
+  await cluster.pass();
+  cluster.scale("db", 1);
+  await cluster.ok("restore data");
+  assert.equal(cluster.first("db").nodeId, "a");
+});
+
+test("tasks, backups and other restores wait for a restore, which a new leader commits", async (t) => {
+  const cluster = await backedUp(t);
+  await stopDb(cluster);
+  cluster.silent.add("a");
+  await cluster.ok("restore data --overwrite -d");
+  cluster.scale("db", 1);
+  await cluster.ok("backup data -d");
+  assert.equal(cluster.reasonOf("db"), "it is waiting for the restore of volume data on host-a");
+  assert.deepEqual(cluster.jobs(), ["restore a"]);
+  await cluster.fails("restore data --overwrite", /is being restored/);
+  cluster.newLeader();
+  cluster.silent.clear();
+  await cluster.pass();
+  assert.equal(cluster.first("db").nodeId, "a");
+  assert.notEqual(cluster.disks.get("a.data")?.epoch, 0);
+  assert.equal(cluster.backups.length, 2);
+});
+
+test("a failed or cancelled restore changes nothing, and releases the tasks", async (t) => {
+  const cluster = await backedUp(t);
+  await stopDb(cluster);
+  const before = cluster.view.volumes.all();
+  cluster.broken.set("b", "the disk is full");
+  await cluster.fails("restore data --overwrite --node b", /failed: on node host-b: the disk is full/);
+  cluster.silent.add("c");
+  await cluster.ok("restore data --overwrite --node c -d");
+  cluster.scale("db", 1);
+  await cluster.ok("restore data --cancel");
+  assert.deepEqual([cluster.view.volumes.all(), cluster.jobs()], [before, []]);
+  assert.equal(cluster.first("db").nodeId, "a");
+  await cluster.pass(3_600_000);
+  assert.equal(cluster.view.volumeRestores.count(), 0);
+});
+
+test("a restore is not committed over data that appeared meanwhile", async (t) => {
+  const cluster = await backedUp(t);
+  await stopDb(cluster);
+  cluster.disks.clear();
+  await cluster.pass();
+  cluster.silent.add("b");
+  await cluster.ok("restore data --node b -d");
+  cluster.setDisk("a.data", {});
+  await cluster.pass();
+  cluster.silent.clear();
+  await cluster.pass();
+  assert.match(cluster.view.volumeRestores.all()[0]?.error ?? "", /has data on host-a/);
+  assert.deepEqual(cluster.copies("data"), ["a: db"]);
+});
+
+test("in a rebuilt cluster, a task's volumes are restored together where it can run", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const constraints = ["node.hostname!=host-b"];
+  cluster.start("db", [local("data{{.Task.Slot}}"), local("wal{{.Task.Slot}}")], { constraints });
+  for (const volume of ["data1", "wal1"]) await cluster.ok(`backup ${volume}`);
+  cluster.addNode("d");
+  cluster.changeNode("d", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.3.0" } }));
+  const restore = RestoreHold.create({ restoredAtMs: cluster.nowMs, nodeId: "b", unreportedNodeIds: ["a"] });
+  cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, restore })));
+  cluster.removeNode("a");
+  for (const volume of ["data1", "wal1"]) assert.match(await cluster.ok(`restore ${volume}`), /on host-c\./);
+  assert.equal(cluster.first("db").nodeId, "c");
+});
+
+test("the newest backup with files is the default, and the mount's size is passed on", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  await cluster.fails("restore data", /volume data has no backups/);
+  const ids = [{}, {}, { series: "other" }, { entries: 0 }].map((more) => cluster.addBackup({ volume: "data", ...more }));
+  cluster.createService("db", specOf("db", [local("data", { volumeOptions: { size: "1G" } })], { replicas: 0 }));
+  for (const id of ["a", "b", "c"]) cluster.silent.add(id);
+  const { err } = await cluster.cli("restore data -d");
+  assert.match(err, /of an empty volume and were skipped[^]*by another cluster/);
+  assert.deepEqual([restoreWork(cluster).snapshotId, restoreWork(cluster).options], [ids[1], { size: "1G" }]);
+  await cluster.ok("restore data --cancel");
+  await cluster.fails("restore data --backup 0000000", /is ambiguous/);
+  await cluster.fails("restore data --backup 9", /has no backup 9/);
+  await cluster.ok("restore data --backup 00000003 -d");
+  assert.equal(restoreWork(cluster).snapshotId, ids[2]);
+});
