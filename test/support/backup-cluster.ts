@@ -1,6 +1,7 @@
 // A fake cluster with the leader's backup worker, repositories in memory, and the CLI connected to its API.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import type { TestContext } from "node:test";
 import { type ControlDeps, createControl } from "../../manager/control/create-control.ts";
 import { BackupWorker } from "../../manager/leader/backup-worker.ts";
@@ -84,7 +85,7 @@ export class BackupCluster extends EpochCluster {
     const user = normalizeUser(User.fromPartial({ id: "u1", spec }));
     const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
     const ended: CommandOutcome[] = [];
-    const running = runCommand(["volume", ...line.split(" ")], { control, input: "hush\n", now: () => this.nowMs });
+    const running = runCommand(["volume", ...line.split(" ")], { control, stdin: Readable.from([Buffer.from("hush\n")]), now: () => this.nowMs });
     void running.then((outcome) => ended.push(outcome));
     for (let round = 0; round < ROUNDS_MAX && ended.length === 0; round += 1) await this.pass();
     await this.pass();

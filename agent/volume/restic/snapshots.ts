@@ -84,7 +84,7 @@ export async function applyRetention(remote: Remote, rule: RetentionRule, signal
   if (policy.length === 0 || repository.series === "") return 0;
   const own = await backups(remote, [`--tag=${subjectTag(volume)}`], signal);
   const groups = Map.groupBy(
-    own.filter(({ series }) => series === repository.series),
+    own.filter(({ series, stack }) => series === repository.series && stack === (rule.stack ?? stack)),
     retentionGroup,
   );
   let removed = 0;

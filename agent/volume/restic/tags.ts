@@ -14,9 +14,11 @@ export type Description = Omit<StoredBackup, "createdAtMs" | "id" | "kind">;
 
 export function tagsOf(backup: Description): readonly string[] {
   const { capacityBytes: capacity, clusterId: cluster, entries, node, series, sizeBytes: bytes, stack } = backup;
-  const values = Object.entries({ stack, node, cluster, series, bytes, entries, capacity });
+  const values = Object.entries({ node, cluster, series, bytes, entries, capacity });
   return [
     subjectTag(backup.volume),
+    // Also when it is empty, because a filter cannot select the absence of a tag.
+    `stack=${plain(stack)}`,
     ...values.filter(([, value]) => value !== "" && value !== 0).map(([key, value]) => `${key}=${plain(`${value}`)}`),
     `content=${entries === 0 ? EMPTY : "files"}`,
   ];
@@ -31,9 +33,10 @@ export function subjectTag(volume: string): string {
 export function retentionGroup({
   entries,
   series,
+  stack,
   volume,
-}: Pick<Description, "entries" | "series" | "volume">): string {
-  return `${subjectTag(volume)},series=${plain(series)},content=${entries === 0 ? EMPTY : "files"}`;
+}: Pick<Description, "entries" | "series" | "stack" | "volume">): string {
+  return `${subjectTag(volume)},stack=${plain(stack)},series=${plain(series)},content=${entries === 0 ? EMPTY : "files"}`;
 }
 
 /** Reads one element of `restic snapshots --json`. Returns undefined unless it is a complete backup by tsswarm. */

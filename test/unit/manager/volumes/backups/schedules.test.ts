@@ -109,7 +109,7 @@ test("retries back off and then follow the schedule, and a success clears the fa
 
 test("a node runs two backups at a time, and the cluster's state waits for the volumes", async (t) => {
   const cluster = await scheduled(t);
-  for (const name of ["x", "y"]) {
+  for (const name of ["logs", "mail"]) {
     cluster.setDisk(`a.${name}`, {});
     await cluster.ok(`backup ${name} --schedule @hourly`);
   }
