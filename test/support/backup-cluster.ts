@@ -66,7 +66,9 @@ export class BackupCluster extends EpochCluster {
     this.#term.abort();
     this.#term = new AbortController();
     const images = { isUnpublished: () => false };
-    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a", images }).run(this.#term.signal);
+    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a", images }).run(
+      this.#term.signal,
+    );
   }
 
   /** Lets `ms` pass, and the passes and the worker do what they can. */
@@ -85,7 +87,11 @@ export class BackupCluster extends EpochCluster {
     const user = normalizeUser(User.fromPartial({ id: "u1", spec }));
     const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
     const ended: CommandOutcome[] = [];
-    const running = runCommand(["volume", ...line.split(" ")], { control, stdin: Readable.from([Buffer.from("hush\n")]), now: () => this.nowMs });
+    const running = runCommand(["volume", ...line.split(" ")], {
+      control,
+      stdin: Readable.from([Buffer.from("hush\n")]),
+      now: () => this.nowMs,
+    });
     void running.then((outcome) => ended.push(outcome));
     for (let round = 0; round < ROUNDS_MAX && ended.length === 0; round += 1) await this.pass();
     await this.pass();
@@ -110,7 +116,9 @@ export class BackupCluster extends EpochCluster {
 
   /** Adds a backup to the repository, and returns its ID. */
   addBackup(values: Partial<StoredBackup>): string {
-    const id = String((this.#count += 1)).padStart(8, "0").padEnd(64, "f");
+    const id = String((this.#count += 1))
+      .padStart(8, "0")
+      .padEnd(64, "f");
     const plain = { kind: "volume", volume: "", stack: "", node: "", clusterId: "", series: "own" } as const;
     const counts = { createdAtMs: this.nowMs + this.#count, sizeBytes: 5, entries: 1, capacityBytes: 0 };
     this.backups.push({ id, ...plain, ...counts, ...values });

@@ -156,7 +156,10 @@ export function xTsswarmSchema(): object {
     $comment: "Generated from proto/fields. Do not edit.",
     title: "tsswarm extensions in a stack file",
     type: "object",
-    properties: { services: { type: "object", additionalProperties: service }, volumes: { type: ["object", "null"], additionalProperties: VOLUME } },
+    properties: {
+      services: { type: "object", additionalProperties: service },
+      volumes: { type: ["object", "null"], additionalProperties: VOLUME },
+    },
     definitions: {
       [EXTENSION]: {
         description: "Service settings that Compose does not have.",

@@ -103,7 +103,10 @@ test("a stack file's schedule runs under a new leader, and retention follows", a
   const state = "backups --schedules --from bucket --format {{.Status}}:{{.LastBackupID}}".split(" ");
   await until(async () => (await lab.tsswarm("m2", ["volume", ...state])).stdout, new RegExp(`^ok:(?!${old})`));
   await until(() => volume("backups shop_data --from bucket -q"), new RegExp(`^(?!${old})\\w+\\n$`));
-  assert.deepEqual((await lab.untilRunning("shop_db", 1)).map(({ id }) => id), [task?.id]);
+  assert.deepEqual(
+    (await lab.untilRunning("shop_db", 1)).map(({ id }) => id),
+    [task?.id],
+  );
   await fails("destination rm bucket", /remove the schedules of shop_db/);
   await deploy(STACK);
 });

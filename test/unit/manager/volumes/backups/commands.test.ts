@@ -41,7 +41,11 @@ test("a destination is stored only if it is valid and its repository opens", asy
 test("responses have no secrets, and an update keeps what it does not give", async (t) => {
   const cluster = await BackupCluster.open(t);
   const control = createControl(cluster.deps);
-  const repository = BackupRepository.create({ url: "s3:http://s3.test/b", accessKeyId: "id", secretAccessKey: "hush" });
+  const repository = BackupRepository.create({
+    url: "s3:http://s3.test/b",
+    accessKeyId: "id",
+    secretAccessKey: "hush",
+  });
   const added = await control.addBackupDestination({ name: "s3", repository, passphrase: "hush" }, LOCAL);
   assert.match(added.warnings.join(), /plain HTTP/);
   await cluster.ok("destination update s3 --access-key-id other");
@@ -56,7 +60,9 @@ test("responses have no secrets, and an update keeps what it does not give", asy
 test("a destination without its secrets fails visibly until it is updated", async (t) => {
   const cluster = await BackupCluster.open(t);
   await cluster.ok("backup --cluster-state --schedule @hourly");
-  cluster.commit((tx) => tx.backupDestinations.all().map((each) => tx.backupDestinations.update({ ...each, passphrase: "" })));
+  cluster.commit((tx) =>
+    tx.backupDestinations.all().map((each) => tx.backupDestinations.update({ ...each, passphrase: "" })),
+  );
   await cluster.pass(3_600_000);
   assert.match(cluster.state("").error, /without its secrets: set them with "tsswarm volume destination update disk"/);
   await cluster.fails("backups", /without its secrets/);
@@ -67,7 +73,10 @@ test("a destination without its secrets fails visibly until it is updated", asyn
   await cluster.fails("destination rm disk", /remove the schedules of the cluster's state/);
   await cluster.ok("backup --cluster-state --schedule none");
   await cluster.ok("destination rm disk");
-  assert.deepEqual([cluster.calls.at(-1), cluster.backups.length, cluster.view.backupStates.count()], ["removeKey", 1, 0]);
+  assert.deepEqual(
+    [cluster.calls.at(-1), cluster.backups.length, cluster.view.backupStates.count()],
+    ["removeKey", 1, 0],
+  );
 });
 
 test("volume backup succeeds only if the backup exists", async (t) => {
@@ -159,8 +168,14 @@ test("a deployer cannot schedule backups of a volume that they were only granted
   bench.fake.commit((tx) => tx.backupDestinations.create(destination ?? assert.fail()));
   bench.allow("volume=bank_data");
   const mounts = [local("shop_data"), local("bank_data")];
-  await assertDenied(bench.create(service({ mounts }, {}, daily("bank_data"))), /scheduling backups of volume bank_data/);
+  await assertDenied(
+    bench.create(service({ mounts }, {}, daily("bank_data"))),
+    /scheduling backups of volume bank_data/,
+  );
   await bench.create(service({ mounts }, {}, daily("shop_data")));
   bench.fake.run();
-  assert.deepEqual(bench.fake.view.backupStates.all().map(({ stack }) => stack), ["shop"]);
+  assert.deepEqual(
+    bench.fake.view.backupStates.all().map(({ stack }) => stack),
+    ["shop"],
+  );
 });

@@ -28,7 +28,10 @@ function restoreWork(cluster: BackupCluster): RestoreWork {
 test("a volume with data is replaced only with --overwrite, and never under a task", async (t) => {
   const cluster = await backedUp(t);
   for (const flags of ["", " --overwrite", " --overwrite --node b"])
-    await cluster.fails(`restore data${flags}`, /task db\.1 uses volume data: stop it with "tsswarm service scale db=0"/);
+    await cluster.fails(
+      `restore data${flags}`,
+      /task db\.1 uses volume data: stop it with "tsswarm service scale db=0"/,
+    );
   await stopDb(cluster);
   for (const flags of ["", " --node b"])
     await cluster.fails(`restore data${flags}`, /has data on host-a: add --overwrite/);
@@ -144,7 +147,9 @@ test("in a rebuilt cluster, a task's volumes are restored together where it can 
 test("the newest backup with files is the default, and the mount's size is passed on", async (t) => {
   const cluster = await BackupCluster.open(t);
   await cluster.fails("restore data", /volume data has no backups/);
-  const ids = [{}, {}, { series: "other" }, { entries: 0 }].map((more) => cluster.addBackup({ volume: "data", ...more }));
+  const ids = [{}, {}, { series: "other" }, { entries: 0 }].map((more) =>
+    cluster.addBackup({ volume: "data", ...more }),
+  );
   cluster.createService("db", specOf("db", [local("data", { volumeOptions: { size: "1G" } })], { replicas: 0 }));
   for (const id of ["a", "b", "c"]) cluster.silent.add(id);
   const { err } = await cluster.cli("restore data -d");

@@ -36,12 +36,18 @@ test("a backup runs on the home when it is due, and missed runs become one", asy
   await cluster.pass(HOUR_MS - 1);
   assert.equal(cluster.backups.length, 0);
   await cluster.pass(1);
-  assert.deepEqual(cluster.backups.map(({ node, volume }) => `${volume} ${node}`), ["data a"]);
+  assert.deepEqual(
+    cluster.backups.map(({ node, volume }) => `${volume} ${node}`),
+    ["data a"],
+  );
   await cluster.pass(5.5 * HOUR_MS);
   assert.equal(cluster.backups.length, 2);
   assert.equal(cluster.state("data").dueAtMs, cluster.nowMs + HOUR_MS / 2);
   assert.deepEqual(cluster.jobs(), []);
-  assert.match(await cluster.ok("backups --schedules"), /data +disk +@hourly +all +Less than a second ago +in 30 minutes +ok/);
+  assert.match(
+    await cluster.ok("backups --schedules"),
+    /data +disk +@hourly +all +Less than a second ago +in 30 minutes +ok/,
+  );
 });
 
 test("a backup in progress is not started again by the next run or a new leader", async (t) => {
@@ -100,7 +106,10 @@ test("retries back off and then follow the schedule, and a success clears the fa
     pausesMs.push((nextAttemptAtMs(cluster.state("data")) ?? 0) - cluster.nowMs);
     await cluster.pass(pausesMs.at(-1));
   }
-  assert.deepEqual(pausesMs.map((ms) => ms / MINUTE_MS), [0.5, 1, 2, 4, 8, 16, 28.5, 60]);
+  assert.deepEqual(
+    pausesMs.map((ms) => ms / MINUTE_MS),
+    [0.5, 1, 2, 4, 8, 16, 28.5, 60],
+  );
   assert.equal(cluster.state("data").runs, 9);
   cluster.broken.clear();
   await cluster.pass(HOUR_MS);
@@ -120,7 +129,10 @@ test("a node runs two backups at a time, and the cluster's state waits for the v
   assert.equal(cluster.backups.length, 0);
   cluster.silent.clear();
   await cluster.pass();
-  assert.deepEqual(cluster.backups.map(({ kind }) => kind), ["volume", "volume", "volume", "cluster"]);
+  assert.deepEqual(
+    cluster.backups.map(({ kind }) => kind),
+    ["volume", "volume", "volume", "cluster"],
+  );
 });
 
 test("a backup waits for a move, and one that the move interrupts is repeated without a failure", async (t) => {
@@ -182,9 +194,16 @@ test("retention follows only scheduled backups, spares other stacks, and prunes 
   await cluster.ok("backup data");
   assert.equal(cluster.backups.length, 3);
   const prunes = (): number => cluster.calls.filter((call) => call === "prune").length;
-  for (const [ms, count] of [[HOUR_MS, 1], [HOUR_MS, 1], [23 * HOUR_MS, 2]]) {
+  for (const [ms, count] of [
+    [HOUR_MS, 1],
+    [HOUR_MS, 1],
+    [23 * HOUR_MS, 2],
+  ]) {
     await cluster.pass(ms);
-    assert.deepEqual(cluster.backups.map(({ id }) => id), [foreign, cluster.state("data").snapshotId]);
+    assert.deepEqual(
+      cluster.backups.map(({ id }) => id),
+      [foreign, cluster.state("data").snapshotId],
+    );
     assert.equal(prunes(), count);
   }
 });
