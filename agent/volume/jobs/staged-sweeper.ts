@@ -16,7 +16,7 @@ export class StagedSweeper {
   readonly #named = new Set<string>();
   /** The first sweep removes what was left before the daemon started. */
   #isDue = true;
-  #sweep: Promise<void> | undefined;
+  #isSweeping = false;
 
   constructor(options: SweeperOptions) {
     this.#options = options;
@@ -25,15 +25,17 @@ export class StagedSweeper {
   keepOnly(ids: ReadonlySet<string>, signal: AbortSignal): void {
     for (const id of this.#named) if (!ids.has(id)) this.#isDue = this.#named.delete(id);
     for (const id of ids) this.#named.add(id);
-    if (this.#isDue) this.#sweep ??= this.#run(signal);
+    if (this.#isDue && !this.#isSweeping) void this.#run(signal);
   }
 
+  /** Rejects only if an assertion fails. */
   async #run(signal: AbortSignal): Promise<void> {
     const { logger, staging } = this.#options;
+    this.#isSweeping = true;
     try {
       while (this.#isDue) {
         this.#isDue = false;
-        await Promise.try(() => staging.keepOnly(this.#named, signal));
+        await staging.keepOnly(this.#named, signal);
       }
     } catch (error) {
       if (error instanceof AssertionError) throw error;
@@ -41,7 +43,7 @@ export class StagedSweeper {
       this.#isDue = true;
       if (!signal.aborted) logger.warn("cannot delete unused staged copies of volumes", { error: errorText(error) });
     } finally {
-      this.#sweep = undefined;
+      this.#isSweeping = false;
     }
   }
 }

@@ -18,7 +18,8 @@ export interface Transfer {
 export interface ActivityRow {
   readonly id: string;
   readonly status: Status;
-  readonly error: string;
+  /** An error, or what it waits for. */
+  readonly detail: string;
   readonly transfer?: Transfer;
 }
 

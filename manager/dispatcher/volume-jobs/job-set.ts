@@ -84,7 +84,7 @@ export class VolumeJobSet {
     if (peer === undefined) return bare;
     const peerAddr = this.#peers?.addressOf(peer) ?? "";
     const isOff = peerAddr === "" && this.#peers?.takesPart(peer.id) === true;
-    const peerProblem = isOff ? (this.#peers?.problems().get(peer.id) ?? LISTENER_OFF) : "";
+    const peerProblem = isOff ? (this.#peers.problems().get(peer.id) ?? LISTENER_OFF) : "";
     return { ...bare, peerAddr, peerName: nodeName(peer), peerProblem };
   }
 }

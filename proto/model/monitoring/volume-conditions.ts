@@ -3,10 +3,10 @@
 import type { UnixMs } from "../../base/clock.ts";
 import type { BackupState } from "../../gen/backups.ts";
 import type { VolumeJob } from "../../gen/volume-jobs.ts";
-import { VolumeMove_Phase } from "../../gen/volume-moves.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
 import { backupErrorOf, backupHealthOf } from "../volume/backup-health.ts";
+import { hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
 import type { Finding } from "./conditions.ts";
@@ -68,7 +68,7 @@ export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[])
   const [move] = moves
     .filter(({ volumes }) => volumes.includes(name))
     .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
-  if (move === undefined || move.phase === VolumeMove_Phase.COMPLETE) return "well";
-  if (move.phase !== VolumeMove_Phase.FAILED) return "undecided";
+  if (move === undefined) return "well";
+  if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
 }

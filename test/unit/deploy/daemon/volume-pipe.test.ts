@@ -139,7 +139,8 @@ test("a new connection is served only after the previous one has been aborted an
     steps.push("end");
   });
   const first = assert.rejects(text(await connect()), /a newer connection/);
-  await Promise.all([first, text(await connect())]);
+  await text(await connect());
+  await first;
   assert.deepEqual(steps, ["start", "end", "start", "end"]);
 });
 

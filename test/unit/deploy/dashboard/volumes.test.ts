@@ -28,17 +28,17 @@ test("a move shows the progress of its current pass over all volumes", () => {
       value: masks.volumeJob({ ...job, work: { $case: "copy", value: CopyWork.create({ final }) } }),
     };
   };
-  const shown = (phase: VolumeMove_Phase): unknown[] => {
-    const move = { $case: "volumeMove", value: masks.volumeMove(volumeMove({ phase })) } as const;
+  const shown = (phase: VolumeMove_Phase, ...jobIds: string[]): unknown[] => {
+    const move = { $case: "volumeMove", value: masks.volumeMove(volumeMove({ phase, jobIds })) } as const;
     const [row] = volumeActivity(
       snapshotOf(move, copy("a", false, 100), copy("b", false, 20), copy("c", true, 5)),
       NOW_MS,
     ).moves;
     return [row?.status.label, row?.transfer];
   };
-  assert.deepEqual(shown(VolumeMove_Phase.COPYING), ["Copying", { doneBytes: 120, totalBytes: 200 }]);
-  assert.deepEqual(shown(VolumeMove_Phase.FINISHING), ["Copying the rest", { doneBytes: 5, totalBytes: 100 }]);
-  assert.deepEqual(shown(VolumeMove_Phase.COMPLETE), ["Complete", undefined]);
+  assert.deepEqual(shown(VolumeMove_Phase.COPYING, "a", "b"), ["Copying", { doneBytes: 120, totalBytes: 200 }]);
+  assert.deepEqual(shown(VolumeMove_Phase.FINISHING, "c"), ["Copying the rest", { doneBytes: 5, totalBytes: 100 }]);
+  assert.deepEqual(shown(VolumeMove_Phase.COMPLETE, "c"), ["Complete", undefined]);
 });
 
 test("a replica is missing, current or outdated, and the overview lists an outdated one", () => {

@@ -77,7 +77,8 @@ test("a backup is overdue after an hour, then fails, and one success resolves bo
 test("a replica that is not refreshed raises an alert until it is", async () => {
   const leader = await Leader.hooked();
   const fresh = (): ReturnType<typeof replicaCopy> => replicaCopy(leader.nowMs);
-  assert.deepEqual(await leader.after(3, (tx) => [tx.volumes.create(homeCopy()), tx.volumes.create(fresh())]), []);
+  await leader.after(0, (tx) => tx.volumes.create(homeCopy()));
+  assert.deepEqual(await leader.after(3, (tx) => tx.volumes.create(fresh())), []);
   assert.match(
     (await leader.after(2)).join(),
     /^\[FIRING\] volume `data` .*replica of volume data on w2 is 4 minutes old`$/,

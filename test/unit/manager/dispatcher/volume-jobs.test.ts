@@ -72,10 +72,8 @@ async function world(t: TestContext): Promise<World> {
     const caller = { kind: "node", nodeId, role: "worker", clusterId: "c1", addr: "10.0.0.5:40000" } as const;
     const context: CallContext = { caller, signal: over.signal };
     const description = NodeDescription.create({ hostname: `host-${nodeId}`, engineVersion: VERSION, ...described });
-    const first = await dispatcher.handlers
-      .session({ description, sessionId: "" }, context)
-      [Symbol.asyncIterator]()
-      .next();
+    const messages = dispatcher.handlers.session({ description, sessionId: "" }, context);
+    const first = await messages[Symbol.asyncIterator]().next();
     const { sessionId } = first.value as { readonly sessionId: string };
     const changes: AssignmentChange[] = [];
     const follow = async (): Promise<void> => {
@@ -140,10 +138,8 @@ test("a backup job carries the repository, but never the passphrase, and only un
   const destination = (password: string): Parameters<WriteTx["backupDestinations"]["create"]>[0] =>
     withMeta(BackupDestination.create({ id: "d", name: "s3", passphrase: "sesame", repository: { password } }));
   const work = { $case: "backup", value: BackupWork.create({ destinationId: "d" }) } as const;
-  await w.update((tx) => [
-    tx.backupDestinations.create(destination("k1")),
-    createJob(tx, { ...COPY, peerNodeId: "", work }),
-  ]);
+  await w.update((tx) => tx.backupDestinations.create(destination("k1")));
+  await w.update((tx) => createJob(tx, { ...COPY, peerNodeId: "", work }));
   await w.update((tx) => tx.backupDestinations.update(destination("k2")));
   assert.equal(node.job("copy")?.repository?.password, "k2");
   assert.doesNotMatch(JSON.stringify(node.changes), /sesame/);

@@ -5,6 +5,7 @@ import type { BackupState } from "../../../../../proto/gen/backups.ts";
 import type { VolumeJob } from "../../../../../proto/gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import { backupErrorOf, backupHealthOf } from "../../../../../proto/model/volume/backup-health.ts";
+import { isMoveActive } from "../../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../../proto/model/volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../../../../../proto/model/volume/replica-health.ts";
 import type { Status } from "../../../api/common.ts";
@@ -29,8 +30,8 @@ export function volumeActivity(snapshot: Snapshot, nowMs: number): VolumeActivit
   const jobs = [...snapshot.volumeJobs.values()];
   const [byOwner, byVolume] = [Map.groupBy(jobs, (job) => job.ownerId), Map.groupBy(jobs, (job) => job.volume)];
   const moves = [...snapshot.volumeMoves.values()].sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
-  const active = moves.filter(({ phase }) => phase < VolumeMove_Phase.COMPLETE);
-  const finished = moves.filter(({ phase }) => phase >= VolumeMove_Phase.COMPLETE).slice(0, FINISHED_MOVES_MAX);
+  const active = moves.filter(isMoveActive);
+  const finished = moves.filter((move) => !isMoveActive(move)).slice(0, FINISHED_MOVES_MAX);
   const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
   const copies = [...snapshot.volumes.values()].sort((a, b) => byText(a.name, b.name) || byText(a.id, b.id));
   return {
@@ -46,11 +47,12 @@ export function volumeActivity(snapshot: Snapshot, nowMs: number): VolumeActivit
 }
 
 function moveRow(move: NormalizedVolumeMove, jobs: readonly VolumeJob[]): MoveRow {
-  const { error, id, phase, phaseAtMs, services, sourceHostname: from, targetHostname: to, volumes } = move;
-  const isFinal = phase === VolumeMove_Phase.FINISHING;
-  const isCopying = isFinal || phase === VolumeMove_Phase.COPYING;
-  const copies = jobs.filter(({ work }) => isCopying && work?.$case === "copy" && work.value.final === isFinal);
-  return { id, volumes, services, from, to, status: PHASES[phase], atMs: phaseAtMs, error, ...transferOf(copies) };
+  const { id, jobIds, phase, phaseAtMs, services, sourceHostname: from, targetHostname: to, volumes, waiting } = move;
+  const isCopying = phase === VolumeMove_Phase.COPYING || phase === VolumeMove_Phase.FINISHING;
+  const copies = jobs.filter((job) => isCopying && jobIds.includes(job.id));
+  const texts = [move.error, waiting && `waiting for ${waiting}`, ...copies.map(({ status }) => status?.error ?? "")];
+  const detail = texts.find((text) => text !== "") ?? "";
+  return { id, volumes, services, from, to, status: PHASES[phase], atMs: phaseAtMs, detail, ...transferOf(copies) };
 }
 
 function replicaRows(health: ReplicaHealth<VolumeCopy>, jobs: readonly VolumeJob[]): readonly ReplicaRow[] {
@@ -60,7 +62,7 @@ function replicaRows(health: ReplicaHealth<VolumeCopy>, jobs: readonly VolumeJob
     const job = jobs.find(({ nodeId, work }) => work?.$case === "replicate" && nodeId === copy.nodeId);
     const complete: Status = isOutdated ? { tone: "error", label: "Outdated" } : { tone: "ok", label: "Current" };
     return {
-      ...{ ...common, id: `${home.id} ${copy.id}`, node: copy.hostname, error: job?.status?.error ?? "" },
+      ...{ ...common, id: `${home.id} ${copy.id}`, node: copy.hostname, detail: job?.status?.error ?? "" },
       status: ageMs === undefined ? { tone: "busy", label: "First transfer" } : complete,
       atMs: copy.disk?.replicatedAtMs ?? 0,
     };
@@ -68,14 +70,14 @@ function replicaRows(health: ReplicaHealth<VolumeCopy>, jobs: readonly VolumeJob
   if (rows.length >= desired) return rows;
   return [
     ...rows,
-    { ...common, id: home.id, node: "", status: { tone: "warning", label: "Missing" }, atMs: 0, error: message },
+    { ...common, id: home.id, node: "", status: { tone: "warning", label: "Missing" }, atMs: 0, detail: message },
   ];
 }
 
 function backupRow(state: BackupState, jobs: readonly VolumeJob[], nowMs: number): BackupRow {
   const { destinationName: destination, dueAtMs, id, sizeBytes, succeededAtMs, volume } = state;
   const backups = jobs.filter(({ work }) => work?.$case === "backup");
-  const about = { id, volume, destination, succeededAtMs, sizeBytes, dueAtMs, error: backupErrorOf(state) };
+  const about = { id, volume, destination, succeededAtMs, sizeBytes, dueAtMs, detail: backupErrorOf(state) };
   return { ...about, status: backupStatus(state, nowMs), ...transferOf(backups) };
 }
 

@@ -81,7 +81,7 @@ function section<Row extends ActivityRow>(
   );
 }
 
-function Details({ error, transfer }: ActivityRow): VNode {
+function Details({ detail, transfer }: ActivityRow): VNode {
   const { doneBytes = 0, totalBytes = 0 } = transfer ?? {};
   return (
     <>
@@ -92,7 +92,7 @@ function Details({ error, transfer }: ActivityRow): VNode {
           {totalBytes > 0 && <Meter label="Copied" share={doneBytes / totalBytes} />}
         </div>
       )}
-      {error}
+      {detail}
     </>
   );
 }

@@ -23,6 +23,11 @@ const STATUSES = new Map<string, readonly [tone: Tone, label: string, meaning: s
   ["node removed", ["error", "Node removed", "Shown as last reported. The node has left the cluster with this data."]],
   ["shared", ["neutral", "Shared", "On shared storage, so its tasks can run on any node."]],
   ["local", ["neutral", "Local", "On this node only, and no service is tied to it."]],
+  ["replica", ["neutral", "Replica", 'Refreshed from the home. "tsswarm volume failover" switches to it.']],
+  ["moving", ["busy", "Moving", "It is being moved to another node."]],
+  ["activating", ["busy", "Activating", "It has become the home, and its node has yet to confirm that."]],
+  ["locked", ["error", "Locked", "A move stopped all writes, and its outcome is unknown."]],
+  ["diverged", ["warning", "Diverged", "Another copy replaced it, and it may have changes that the other lacks."]],
 ]);
 
 const keyOf = ({ name, nodeId }: VolumeRow): string => `${nodeId}.${name}`;
