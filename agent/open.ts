@@ -300,6 +300,7 @@ export async function openAgentComponents(
   events.copyTo((event) => offerEvent(redis, event, nodeHostname));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
+    isMember,
     plugins,
     clock,
     random,

@@ -16,7 +16,13 @@ import { isAnonymous } from "./record.ts";
 
 export type VolumeHandlers = Pick<
   Handlers<typeof LocalService>,
-  "createVolume" | "listVolumes" | "inspectVolume" | "removeVolume" | "pruneVolumes"
+  | "createVolume"
+  | "listVolumes"
+  | "inspectVolume"
+  | "removeVolume"
+  | "pruneVolumes"
+  | "listVolumeSnapshots"
+  | "removeVolumeSnapshot"
 >;
 
 const LABELS_MAX = 64;
@@ -68,6 +74,15 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       if (driver !== undefined) await volumes.create({ name, driver, labels: {}, options: {} }, signal);
       await volumes.remove(name, signal);
       await reportRemovals(signal);
+      return {};
+    },
+    listVolumeSnapshots: async ({ name }, { signal }) => {
+      const { listVolumeSnapshots } = await import("./btrfs/listing.ts");
+      return { snapshots: await listVolumeSnapshots(await volumes.sized(), name, signal) };
+    },
+    removeVolumeSnapshot: async (request, { signal }) => {
+      const { removeVolumeSnapshot } = await import("./btrfs/listing.ts");
+      await removeVolumeSnapshot(await volumes.sized(), request, signal);
       return {};
     },
     pruneVolumes: async function* ({ all, filters, withWarnings }, { signal }) {

@@ -27,6 +27,7 @@ import {
   checkSameDriver,
   checkStack,
 } from "./request.ts";
+import { ReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
@@ -34,6 +35,8 @@ import { type VolumeUser, VolumeUsers } from "./users.ts";
 export interface LocalVolumesOptions extends CatalogOptions {
   readonly backends?: Pick<BackendLoaders, "sized">;
   readonly plugins?: VolumePlugins;
+  /** Whether the node is in a cluster. */
+  readonly isMember?: () => boolean;
 }
 
 export interface Volume extends VolumeRecord {
@@ -51,6 +54,7 @@ export class LocalVolumes {
   readonly changed: Notifier;
   readonly copies: LocalCopies;
   readonly staging: StagedCopies;
+  readonly gate: ReplicaGate;
   readonly plugins: VolumePlugins | undefined;
   readonly #options: LocalVolumesOptions;
   readonly #catalog: VolumeCatalog;
@@ -70,6 +74,7 @@ export class LocalVolumes {
     this.plugins = plugins;
     this.#catalog = new VolumeCatalog(options, new VolumeBackends(this.#content, loaders));
     this.#users = new VolumeUsers(join(options.dir, USERS));
+    this.gate = new ReplicaGate(options);
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
     this.copies = new LocalCopies({ catalog: this.#catalog, staging: this.staging, users: this.#users });
@@ -208,6 +213,7 @@ export class LocalVolumes {
     const volumes = named.map(({ name }) => name);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
+    for (const name of volumes) await this.#passGate(name, signal);
     const dirs = [];
     for (const [index, use] of named.entries()) {
       const owner = uses[index]?.name === "" ? containerId : "";
@@ -284,6 +290,14 @@ export class LocalVolumes {
       "FailedPrecondition",
       `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
     );
+  }
+
+  /** It waits without the volume's lock, which retiring the copy needs. */
+  async #passGate(name: string, signal: AbortSignal): Promise<void> {
+    const volume = this.#catalog.get(name);
+    if (volume === undefined || kindOf(volume.record) !== "sized") return;
+    checkMountable(volume.record);
+    if (await (await this.sized()).isReplicated(volume)) await this.gate.pass(volume.record, signal);
   }
 
   #open(name: string, signal: AbortSignal): Promise<void> {

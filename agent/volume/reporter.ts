@@ -137,9 +137,10 @@ export class VolumeReporter {
       const answer = await leader
         .reportVolumes({ sessionId, volumes: page, complete }, { signal, timeoutMs: REPORT_MS_MAX })
         .catch((error: unknown) => {
-          if (isUnimplemented(error)) return { stored: false };
+          if (isUnimplemented(error)) return { stored: false, outdated: undefined };
           throw error;
         });
+      volumes.gate.take(answer.stored ? page : reports, answer.outdated?.names ?? []);
       if (!answer.stored) {
         // Such a cluster has no home to release, and a retained removal could wrongly release a later one.
         await volumes.acknowledge([...removals.values()], signal);

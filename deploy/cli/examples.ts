@@ -30,6 +30,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Back up the cluster's state every night", "tsswarm volume backup --cluster-state --schedule @daily"],
   ],
   "volume backups": [["Show whether the scheduled backups work", "tsswarm volume backups --schedules"]],
+  "volume snapshots": [["Find the data that a failover left behind", "tsswarm volume snapshots data"]],
   "volume restore": [
     ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],
     ["Restore an older backup beside it", "tsswarm volume restore data --backup 4f2a91c0 --as data-old"],

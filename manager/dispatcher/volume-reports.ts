@@ -14,6 +14,7 @@ import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome } from "../volumes/copies.ts";
+import { isOutdated } from "../volumes/epochs/blocked.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
 import { isSurplus } from "../volumes/replicas/surplus.ts";
 import { storeReports, withAbsent } from "../volumes/reports.ts";
@@ -28,14 +29,22 @@ export async function reportVolumes(
 ): Promise<ReportVolumesResponse> {
   checkNames(request.volumes.map(({ name }) => name));
   let rest: readonly VolumeReport[] | undefined;
+  let outdated: readonly string[] = [];
   do {
     const due = rest;
     rest = await store.update((tx) => {
       const nodeId = sessionNode();
-      return storeReports(tx, nodeId, due ?? withAbsent(tx, nodeId, request));
+      const left = storeReports(tx, nodeId, due ?? withAbsent(tx, nodeId, request));
+      outdated = request.volumes.filter((report) => isReplaced(tx, nodeId, report)).map(({ name }) => name);
+      return left;
     });
   } while (rest !== undefined && rest.length > 0);
-  return { stored: rest !== undefined };
+  return { stored: rest !== undefined, ...(outdated.length > 0 ? { outdated: { names: outdated } } : {}) };
+}
+
+function isReplaced(tx: ReadTx, nodeId: string, { disk, name }: VolumeReport): boolean {
+  const copy = disk && tx.volumes.byName(name).find((each) => each.nodeId === nodeId);
+  return copy !== undefined && isOutdated(tx, copy);
 }
 
 export function neededVolumes(

@@ -18,6 +18,7 @@ import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
 import { addMoveCommand } from "./move.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
+import { addSnapshotsCommand } from "./snapshots.ts";
 
 const COLUMNS: Columns = [
   ["DRIVER", "Driver"],
@@ -116,6 +117,7 @@ export function addVolume(command: Command, context: Context): void {
     .action((options: PruneOptions) => pruneVolumes(context, options));
 
   addHomeCommands(command, context);
+  addSnapshotsCommand(command, context);
   addFailover(command, context);
   addBackupCommands(command, context);
   addMoveCommand(command, context);

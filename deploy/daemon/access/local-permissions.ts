@@ -37,4 +37,6 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   inspectVolume: "admin",
   removeVolume: "admin",
   pruneVolumes: "admin",
+  listVolumeSnapshots: "admin",
+  removeVolumeSnapshot: "admin",
 };

@@ -107,6 +107,7 @@ remove_all() {
   "$programs/may-remove.sh" || exit 1
   ! has_systemd || systemctl stop tsswarm-shutdown.service tsswarmd.socket
   ! has_systemd || systemctl --quiet disable --now tsswarmd
+  "$programs/unmount-volumes.sh"
   while read -r file; do rm -f "$file"; done < "$programs/installed-files"
   rm -rf "$programs"
   ! has_systemd || systemctl daemon-reload

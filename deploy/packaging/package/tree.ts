@@ -44,7 +44,8 @@ export function writeInstallTree(root: string, paths: InstallPaths, { target, di
   for (const name of ["package.json", "LICENSE", ...files]) copy(name === "dist" ? dist : join(ROOT, name), name);
   const node = `node-linux-${target.cpu}`;
   copy(join(target.modules, node, "bin/node"), `node_modules/${node}/bin/node`);
-  cpSync(join(import.meta.dirname, "may-remove.sh"), join(programs, "may-remove.sh"));
+  for (const script of ["may-remove.sh", "unmount-volumes.sh"])
+    cpSync(join(import.meta.dirname, script), join(programs, script));
   const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), licensesOfPackage(join(target.modules, node))];
   if (haproxy !== undefined) {
     copy(haproxy, "haproxy");

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { LocalVolumes, VolumeReporter, createVolumeHandlers } from "../../../../agent/index.ts";
+import { GATE_WAIT_MS } from "../../../../agent/volume/replica-gate.ts";
 import { findNode } from "../../../../manager/control/nodes/nodes.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
 import { neededVolumes, reportVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
@@ -15,7 +16,8 @@ import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import { Deployment } from "../../../../proto/gen/stacks.ts";
-import type { ReportVolumesRequest } from "../../../../proto/gen/volumes.ts";
+import { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
+import { type ReportVolumesRequest, VolumeDisk } from "../../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { fromWire } from "../../../../proto/rpc/status.ts";
 import { addService } from "../../../support/cluster-state.ts";
@@ -51,7 +53,7 @@ class TestNode {
   async start(): Promise<void> {
     await this.disconnect();
     const deps = { clock: this.clock, logger: silentLogger };
-    this.volumes = new LocalVolumes({ ...deps, dir: this.dir, random: systemRandom });
+    this.volumes = new LocalVolumes({ ...deps, isMember: () => true, dir: this.dir, random: systemRandom });
     this.reporter = new VolumeReporter({ ...deps, volumes: this.volumes });
     await this.volumes.open();
   }
@@ -278,4 +280,25 @@ test("with an older leader, prune keeps named volumes and warns, and volume rm d
   );
   await node.handlers.removeVolume({ name: "data" }, CALL);
   assert.deepEqual(node.volumes.removals(), []);
+});
+
+test("the leader's response admits a copy, unless another one has a higher epoch", async (t) => {
+  const node = await open(t);
+  await node.create("current", "replaced");
+  for (const [name, epoch] of [
+    ["current", 9],
+    ["replaced", 1],
+  ] as const) {
+    await node.volumes.copies.activate(name, ActivateWork.create({ lineage: name, epoch }), signal);
+    await putCopy(node.store, `n2.${name}`, { disk: VolumeDisk.create({ lineage: name, epoch: 5 }) });
+  }
+  const pass = (name: string): Promise<void> => node.volumes.gate.pass(node.volumes.get(name), signal);
+  const unanswered = assert.rejects(pass("current"), /no leader has confirmed/);
+  await node.clock.advance(GATE_WAIT_MS);
+  await unanswered;
+  const waiting = [pass("current"), assert.rejects(pass("replaced"), /a failover has replaced it/)];
+  await node.connect();
+  await Promise.all(waiting);
+  await node.volumes.copies.activate("replaced", ActivateWork.create({ lineage: "replaced", epoch: 10 }), signal);
+  await pass("replaced");
 });

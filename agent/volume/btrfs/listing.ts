@@ -1,0 +1,66 @@
+// Lists a volume's snapshots for users, and deletes the kept ones on request.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
+import { kindOf } from "../backends.ts";
+import { copyOf } from "../record.ts";
+import type { LockedVolume, StoredVolume } from "../types.ts";
+import type { SizedVolumes } from "./sized-volumes.ts";
+import type { Snapshot } from "./snapshots.ts";
+import { dataIn } from "./subvolumes.ts";
+
+const ID_LENGTH = 12;
+
+export function listVolumeSnapshots(
+  sized: SizedVolumes,
+  name: string,
+  signal: AbortSignal,
+): Promise<readonly VolumeSnapshot[]> {
+  const list = async (): Promise<readonly VolumeSnapshot[]> => {
+    const snapshots = await (await sized.pool(find(sized, name), signal)).snapshots();
+    return snapshots.map((each) => {
+      const { createdAtMs, dir, kind } = each;
+      return { id: idOf(each), kind, createdAtMs, path: dataIn(dir) };
+    });
+  };
+  return sized.deps.copies.locked(name, list, signal);
+}
+
+export function removeVolumeSnapshot(
+  sized: SizedVolumes,
+  { id, name }: { readonly name: string; readonly id: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const remove = async ({ save }: LockedVolume): Promise<void> => {
+    const volume = find(sized, name);
+    const pool = await sized.pool(volume, signal);
+    const snapshots = await pool.snapshots();
+    const snapshot = snapshots.find((each) => idOf(each) === id);
+    if (snapshot === undefined)
+      throw new SwarmError(
+        "NotFound",
+        `volume ${name} has no snapshot ${JSON.stringify(id.slice(0, 80))} on this node`,
+      );
+    if (snapshot.kind !== "kept")
+      throw new SwarmError(
+        "FailedPrecondition",
+        `snapshot ${id} of volume ${name} is used for replication, and is deleted when it is no longer needed`,
+      );
+    await pool.delete(snapshot.dir);
+    await pool.sync(signal);
+    const copy = copyOf(volume.record);
+    const hasOwnData = snapshots.some((each) => each.kind === "kept" && each !== snapshot) || (await pool.hasLive());
+    if (copy.diverged === true && !hasOwnData) await save({ ...volume.record, copy: { ...copy, diverged: false } });
+  };
+  return sized.deps.copies.locked(name, remove, signal);
+}
+
+function find(sized: SizedVolumes, name: string): StoredVolume {
+  const volume = sized.deps.copies.find(name);
+  if (kindOf(volume.record) === "sized") return volume;
+  throw new SwarmError("FailedPrecondition", `volume ${name} has no snapshots: only volumes with the option size do`);
+}
+
+function idOf({ uuid }: Snapshot): string {
+  return uuid.replaceAll("-", "").slice(0, ID_LENGTH);
+}
