@@ -309,7 +309,7 @@ export async function openAgentComponents(
       events.publish({ type: "volume", action, id: name, attributes: { driver } }),
   });
   const { environment } = options.registries;
-  const { repositories } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
+  const { repositories, restic } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
   const endedRuns = new ExitedRuns(clock);
   const cgroups = openCgroups();
   const memoryWarning = cgroups.limitsMemory ? undefined : NO_MEMORY_CONTROLLER;
@@ -375,6 +375,7 @@ export async function openAgentComponents(
   });
   const jobDeps = {
     volumes,
+    restic,
     containers: () => engine.list(),
     stateDir,
     runDir,

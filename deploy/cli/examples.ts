@@ -142,6 +142,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "system restore": [
     ["Restore an encrypted backup", "tsswarm system restore --passphrase-file passphrase.txt swarm.backup"],
     ["Then remove the tasks that differ from it", "tsswarm system restore --apply"],
+    ["List the backups in a repository", "tsswarm system restore --from /mnt/backups --passphrase-file key --list"],
   ],
   "lab up": [
     ["Start one manager and two workers on this host", "tsswarm lab up"],

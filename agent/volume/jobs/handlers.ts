@@ -7,11 +7,13 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { Writer } from "../rsync/freeze.ts";
+import type { Restic } from "../restic/restic.ts";
 import type { JobHandler } from "../types.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
   readonly containers: () => readonly Writer[];
+  readonly restic: () => Promise<Restic>;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -23,6 +25,8 @@ export interface JobDeps {
 type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
 
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
+  backup: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).backup,
+  restore: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).restore,
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,

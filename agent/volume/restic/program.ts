@@ -60,7 +60,6 @@ export function resticProgram(
     // Unlike --cacert, this adds to the authorities in the system's directory.
     ...(repository.caPem !== "" && { SSL_CERT_FILE: `/scratch/${CA_FILE}` }),
     TMPDIR: "/scratch",
-    // Retention's days and weeks must not depend on which manager leads.
     TZ: "UTC",
     USER: "root",
   };

@@ -2,22 +2,15 @@
 
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
-import { KEEP_RULES } from "../../../proto/model/volume/backup-schedule.ts";
 import type { BackupListing, RetentionRule, StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { repositoryError } from "./failure.ts";
-import { type Command, LONG, type Restic, SHORT, parseOutput } from "./restic.ts";
-import {
-  type Description,
-  HOST,
-  INCOMPLETE,
-  backupOf,
-  isSnapshotId,
-  retentionGroup,
-  subjectTag,
-  tagsOf,
-} from "./tags.ts";
+import { type Command, LONG, type Restic, SHORT } from "./restic.ts";
+import { expiredBackups } from "./retention.ts";
+import { type Description, HOST, INCOMPLETE, backupOf, isSnapshotId, subjectTag, tagsOf } from "./tags.ts";
 
 const LISTED_MAX = 5_000;
+/** In one call. The next one continues. */
+const FORGOTTEN_MAX = 1_000;
 /** Longer than a killed process's lock lasts. */
 const LOCK_WAIT_MS = 35 * 60_000;
 const LINE_CHARS_MAX = 1_048_576;
@@ -79,24 +72,11 @@ export async function findBackup(remote: Remote, id: string, signal: AbortSignal
 
 export async function applyRetention(remote: Remote, rule: RetentionRule, signal: AbortSignal): Promise<number> {
   const { repository, restic } = remote;
-  const { keep, volume } = rule;
-  const policy = KEEP_RULES.filter((name) => keep[name] > 0).map((name) => `--keep-${name}=${keep[name]}`);
-  if (policy.length === 0 || repository.series === "") return 0;
-  const own = await backups(remote, [`--tag=${subjectTag(volume)}`], signal);
-  const groups = Map.groupBy(
-    own.filter(({ series, stack }) => series === repository.series && stack === (rule.stack ?? stack)),
-    retentionGroup,
-  );
-  let removed = 0;
-  for (const [group, { length }] of groups) {
-    // Every rule keeps the newest, so the exclusive lock is not worth taking.
-    if (length === 1) continue;
-    const args = ["forget", "--json", `--host=${HOST}`, `--tag=${group}`, "--group-by=host", ...policy];
-    const { stdout } = await restic.run(repository, { args, access: "write", limits: LONG }, signal);
-    const report = parseOutput(repository, stdout) as readonly { readonly remove: readonly unknown[] | null }[] | null;
-    for (const { remove } of report ?? []) removed += remove?.length ?? 0;
-  }
-  return removed;
+  const all = await backups(remote, [`--tag=${subjectTag(rule.volume)}`], signal);
+  const expired = expiredBackups(all, { ...rule, series: repository.series, nowMs: restic.options.clock.now() });
+  const ids = expired.slice(-FORGOTTEN_MAX).map(({ id }) => id);
+  if (ids.length > 0) await restic.run(repository, { args: ["forget", ...ids], access: "write", limits: LONG }, signal);
+  return ids.length;
 }
 
 async function backups(remote: Remote, filter: readonly string[], signal: AbortSignal): Promise<StoredBackup[]> {

@@ -7,36 +7,22 @@ export const HOST = "tsswarm";
 /** Replaces the tags of a snapshot that lacks some files. */
 export const INCOMPLETE = "incomplete";
 const STATE = "cluster-state";
-const EMPTY = "empty";
 const TEXT_CHARS_MAX = 255;
 
 export type Description = Omit<StoredBackup, "createdAtMs" | "id" | "kind">;
 
 export function tagsOf(backup: Description): readonly string[] {
   const { capacityBytes: capacity, clusterId: cluster, entries, node, series, sizeBytes: bytes, stack } = backup;
-  const values = Object.entries({ node, cluster, series, bytes, entries, capacity });
+  const values = Object.entries({ stack, node, cluster, series, bytes, entries, capacity });
   return [
     subjectTag(backup.volume),
-    // Also when it is empty, because a filter cannot select the absence of a tag.
-    `stack=${plain(stack)}`,
     ...values.filter(([, value]) => value !== "" && value !== 0).map(([key, value]) => `${key}=${plain(`${value}`)}`),
-    `content=${entries === 0 ? EMPTY : "files"}`,
   ];
 }
 
 /** `volume` is "" for the cluster's state. */
 export function subjectTag(volume: string): string {
   return volume === "" ? STATE : `volume=${plain(volume)}`;
-}
-
-/** The filter for the backups that one retention rule counts together. */
-export function retentionGroup({
-  entries,
-  series,
-  stack,
-  volume,
-}: Pick<Description, "entries" | "series" | "stack" | "volume">): string {
-  return `${subjectTag(volume)},stack=${plain(stack)},series=${plain(series)},content=${entries === 0 ? EMPTY : "files"}`;
 }
 
 /** Reads one element of `restic snapshots --json`. Returns undefined unless it is a complete backup by tsswarm. */

@@ -62,7 +62,10 @@ export async function readBackup(
   return uploads(stdin, header);
 }
 
-async function* uploads(source: AsyncIterable<Buffer>, header: RestoreHeader): AsyncGenerator<RestoreUpload> {
+export async function* uploads(
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  header: RestoreHeader,
+): AsyncGenerator<RestoreUpload> {
   yield { part: { $case: "header", value: header } };
   for await (const chunk of source)
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES)

@@ -9,8 +9,10 @@ import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
 import { type Context, print, warn } from "../context.ts";
 import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
+import { addLocationFlags } from "../volume/backups/location.ts";
 import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
+import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
 
 /** Agents reconnect at intervals of up to 8 s. */
@@ -19,10 +21,10 @@ const APPLY_MS = 180_000;
 const POLL_MS = 200;
 const NOT_HELD = "No restore is waiting to be applied.";
 
-interface Options {
+interface Options extends SourceOptions {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
-  readonly passphraseFile?: string;
+  readonly list?: true;
   readonly apply?: true;
   readonly status?: true;
 }
@@ -36,19 +38,33 @@ export function addRestore(command: Command, context: Context): void {
     .option("--passphrase-file <file>", "Read the passphrase of an encrypted backup from a file")
     .option("--apply", "Remove tasks that differ from the backup (without a file, apply an earlier restore)")
     .option("--status", "List tasks that differ from the restored backup")
-    .action(async (file: string | undefined, options: Options) => {
-      check(file, options);
-      if (file !== undefined) return restore(context, file, options);
-      if (options.apply === true) return apply(context);
-      const status = await (await context.control()).getRestore({}, { signal: context.signal });
-      if (status.held) printDifferences(context, status);
-      else print(context, NOT_HELD);
-      warnOfUnconfirmedUsers(context, status);
-    });
+    .option("--from <location>", "Read the backup from a repository: s3://BUCKET/PREFIX or an absolute path")
+    .option("--backup <string>", "With --from, the ID of the backup (default: the newest)")
+    .option("--list", "With --from, only list the backups in the repository");
+  addLocationFlags(command).action(async (file: string | undefined, options: Options) => {
+    check(file, options);
+    if (options.list === true) return listRepository(context, await readSource(context, options));
+    if (file !== undefined || options.from !== undefined) return restore(context, file, options);
+    if (options.apply === true) return apply(context);
+    const status = await (await context.control()).getRestore({}, { signal: context.signal });
+    if (status.held) printDifferences(context, status);
+    else print(context, NOT_HELD);
+    warnOfUnconfirmedUsers(context, status);
+  });
 }
 
-function check(file: string | undefined, { advertiseAddr, apply, listenAddr, passphraseFile, status }: Options): void {
+function check(file: string | undefined, options: Options): void {
+  const { advertiseAddr, apply, from, list, listenAddr, passphraseFile, status } = options;
   const invalid = (text: string): SwarmError => new SwarmError("InvalidArgument", text);
+  if (from !== undefined) {
+    if (file !== undefined || status === true) throw invalid("--from cannot be combined with a file or --status");
+    if (list === true && (apply === true || options.backup !== undefined))
+      throw invalid("--list only lists backups: use it without --apply and --backup");
+    return;
+  }
+  const { accessKeyId, backup, caFile, endpoint, region, secretAccessKeyFile } = options;
+  if ([accessKeyId, backup, caFile, endpoint, list, region, secretAccessKeyFile].some((each) => each !== undefined))
+    throw invalid("--list, --backup and the flags for S3 need --from");
   if (status === true && (file !== undefined || apply === true))
     throw invalid("--status only lists differences: use it without a file and without --apply");
   if (file === "-" && passphraseFile === "-")
@@ -60,11 +76,13 @@ function check(file: string | undefined, { advertiseAddr, apply, listenAddr, pas
     throw invalid("--advertise-addr, --listen-addr and --passphrase-file need a backup file");
 }
 
-async function restore(context: Context, file: string, options: Options): Promise<void> {
+async function restore(context: Context, file: string | undefined, options: Options): Promise<void> {
   const { advertiseAddr, listenAddr } = options;
-  const passphrase = await readPassphrase(context, options.passphraseFile);
+  const source = file ?? (await readSource(context, options));
+  const isFile = typeof source === "string";
+  const passphrase = isFile ? await readPassphrase(context, options.passphraseFile) : source.passphrase;
   const header = { advertiseAddr, listenAddr, passphrase, apply: options.apply === true };
-  const backup = await readBackup(file, header, context.stdin);
+  const backup = await (isFile ? readBackup(source, header, context.stdin) : fetchBackup(context, source, header));
   const local = await context.local();
   const { version } = await local.version({}, { signal: context.signal });
   const hasStatus = levelOfVersion(version) >= RESTORE_HOLD.level;

@@ -14,6 +14,8 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   createDashboardLink: "view",
   backup: "admin",
   restoreCluster: "admin",
+  listRepository: "admin",
+  fetchClusterState: "admin",
   openPast: "view",
   readPast: "view",
   diffPast: "view",

@@ -19,6 +19,7 @@ import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
 import { createDashboardLink } from "../dashboard/link.ts";
 import type { SwarmNode } from "../node.ts";
+import { recoveryHandlers } from "./recovery-handlers.ts";
 
 type Handler = (input: never, context: CallContext) => unknown;
 
@@ -40,7 +41,7 @@ export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService
 
 export function localHandlers(
   node: SwarmNode,
-  { kernelWarning }: Pick<AgentComponents, "kernelWarning">,
+  { kernelWarning, repositories }: Pick<AgentComponents, "kernelWarning" | "repositories">,
   audit: AuditLog,
 ): Handlers<typeof LocalService> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => ({
@@ -50,6 +51,7 @@ export function localHandlers(
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,
+    ...recoveryHandlers(repositories),
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),
     info: () => node.info(),

@@ -69,8 +69,20 @@ async function read(
     const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
     return {
       backups: backups.map(
-        ({ capacityBytes, createdAtMs, entries, id, kind, node, series, sizeBytes, stack, volume: source }) => ({
-          ...{ id, stack, node, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
+        ({
+          capacityBytes,
+          clusterId,
+          createdAtMs,
+          entries,
+          id,
+          kind,
+          node,
+          series,
+          sizeBytes,
+          stack,
+          volume: source,
+        }) => ({
+          ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
           isOwn: series === repository.series,
           isEmpty: kind === "volume" && entries === 0,
         }),

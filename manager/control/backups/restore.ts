@@ -45,7 +45,8 @@ export async function restoreVolume(
   // The newest backup may be in the destination that cannot be read.
   if (error !== undefined && (backupRef === "" || backups.length === 0))
     throw new SwarmError("FailedPrecondition", backups.length === 0 ? error : `${error}; choose another with --from`);
-  const { backup, warnings } = backupRef === "" ? newest(backups, volume) : named(backups, request);
+  const clusterId = deps.store.view().clusters.all()[0]?.id ?? "";
+  const { backup, warnings } = backupRef === "" ? newest(backups, { clusterId, volume }) : named(backups, request);
   const begun = await deps.store.update((tx) => begin(deps, tx, { request: { ...request, target }, backup }));
   return { ...begun, warnings: [...warnings, ...begun.warnings] };
 }
@@ -65,9 +66,12 @@ export function cancelRestore({ backupAccess, store }: BackupDeps, volume: strin
 }
 
 /** Prefers this cluster's backups, because another cluster can have a volume of the same name. */
-function newest(all: readonly ListedBackup[], volume: string): Choice {
+function newest(
+  all: readonly ListedBackup[],
+  { clusterId, volume }: Pick<ListedBackup, "clusterId" | "volume">,
+): Choice {
   const filled = all.some(({ isEmpty }) => !isEmpty) ? all.filter(({ isEmpty }) => !isEmpty) : all;
-  const backup = filled.find(({ isOwn }) => isOwn) ?? filled[0];
+  const backup = filled.find(({ isOwn }) => isOwn) ?? filled.find((each) => each.clusterId === clusterId) ?? filled[0];
   const list = `"tsswarm volume backups ${volume}"`;
   if (backup === undefined)
     throw new SwarmError("NotFound", `volume ${volume} has no backups: "tsswarm volume backups" lists them all`);
@@ -75,7 +79,7 @@ function newest(all: readonly ListedBackup[], volume: string): Choice {
     ...(all.slice(0, all.indexOf(backup)).some(({ isEmpty }) => isEmpty)
       ? [`newer backups are of an empty volume and were skipped: see ${list}`]
       : []),
-    ...(filled.some(({ isOwn }) => isOwn !== backup.isOwn)
+    ...(filled.some((each) => each.isOwn !== backup.isOwn || each.clusterId !== backup.clusterId)
       ? [`backups by another cluster, or from before this one was rebuilt, were not considered: see ${list}`]
       : []),
   ];

@@ -103,7 +103,8 @@ export class BackupPass implements Pass {
     const onNode = [...jobs].filter((job) => job.nodeId === nodeId);
     if (jobs.size >= JOBS_MAX || onNode.length >= JOBS_PER_NODE_MAX || onNode.some((job) => job.volume === volume))
       return null;
-    const value = BackupWork.create({ destinationId: state.destinationId, stack: (manual ?? state).stack });
+    const clusterId = tx.clusters.all()[0]?.id ?? "";
+    const value = BackupWork.create({ destinationId: state.destinationId, clusterId, stack: (manual ?? state).stack });
     jobs.add(createJob(tx, { id: this.#newId(), ownerId: id, volume, nodeId, work: { $case: "backup", value } }));
     return now;
   }

@@ -15,7 +15,6 @@ export interface StoredBackup {
   readonly stack: string;
   /** The host name of the node that made it. */
   readonly node: string;
-  /** Set only for the cluster's state. */
   readonly clusterId: string;
   /** As in BackupRepository. */
   readonly series: string;

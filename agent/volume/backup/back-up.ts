@@ -1,0 +1,92 @@
+// The backup job: gives restic a snapshot of a volume.
+
+import { assert } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { checkCopyable } from "../copies.ts";
+import { type VolumeRecord, copyOf } from "../record.ts";
+import { checkStack } from "../request.ts";
+import { identify } from "../restic/keys.ts";
+import type { Restic } from "../restic/restic.ts";
+import { type Remote, createSnapshot } from "../restic/snapshots.ts";
+import type { JobHandler, JobResult, JobRun, VolumeCopies, WithSnapshot } from "../types.ts";
+import { countContents } from "./contents.ts";
+import { FILES_DIR, MANIFEST_FILE, type Manifest } from "./manifest.ts";
+
+export interface BackupDeps {
+  readonly restic: Restic;
+  readonly copies: Pick<VolumeCopies, "find">;
+  /** For plain and sized volumes alike. */
+  readonly withSnapshot: WithSnapshot;
+  readonly hostname: () => string;
+}
+
+interface Source {
+  readonly dir: string;
+  readonly record: VolumeRecord;
+  readonly node: string;
+  readonly clusterId: string;
+}
+
+export function backupHandler(deps: BackupDeps): JobHandler {
+  return {
+    async run(run) {
+      const remote = remoteOf(deps.restic, run);
+      const { job, signal } = run;
+      assert(job.work?.$case === "backup", "the backup handler gets only backup jobs");
+      const { clusterId, stack } = job.work.value;
+      const current = (): VolumeRecord => checked(deps.copies.find(job.volume).record, stack);
+      current();
+      // A destination that this node cannot use must not cost the containers a freeze.
+      await identify(remote, signal);
+      const store = (dir: string): Promise<JobResult> =>
+        backUp(remote, { dir, record: current(), node: deps.hostname(), clusterId }, run);
+      return deps.withSnapshot(job.volume, store, signal);
+    },
+  };
+}
+
+export function remoteOf(restic: Restic, { repository }: JobRun): Remote {
+  if (repository === undefined)
+    throw new SwarmError("FailedPrecondition", "the backup destination no longer exists; add it again");
+  return { restic, repository };
+}
+
+/** An outdated copy must not become the newest backup. */
+function checked(record: VolumeRecord, stack: string): VolumeRecord {
+  if (stack !== "") checkStack(record, stack);
+  checkCopyable(record);
+  const { state } = copyOf(record);
+  if (state === "active") return record;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `this node's copy of volume ${record.name} is not the current one (${state}); try again once the volume has a home`,
+  );
+}
+
+async function backUp(
+  remote: Remote,
+  { clusterId, dir, node, record }: Source,
+  { progress, signal }: JobRun,
+): Promise<JobResult> {
+  const { labels, name, options } = record;
+  const { allocatedBytes, entries, sizeBytes } = await countContents(dir, signal);
+  const manifest: Manifest = { name, labels, options, allocatedBytes };
+  progress({ doneBytes: 0, totalBytes: sizeBytes });
+  const snapshotId = await createSnapshot(
+    remote,
+    {
+      description: {
+        ...{ volume: name, stack: labels[STACK_LABEL] ?? "", node, clusterId, series: remote.repository.series },
+        ...{ sizeBytes, entries, capacityBytes: sizedOptions(options)?.capacityBytes ?? 0 },
+      },
+      mounts: [{ source: dir, target: `/${FILES_DIR}` }],
+      files: { [MANIFEST_FILE]: JSON.stringify(manifest) },
+      onProgress: (doneBytes) => progress({ doneBytes: Math.min(doneBytes, sizeBytes) }),
+    },
+    signal,
+  );
+  const warnings = entries === 0 ? [`volume ${name} is empty`] : [];
+  return { snapshotId, doneBytes: sizeBytes, totalBytes: sizeBytes, warnings };
+}

@@ -1,0 +1,30 @@
+// Connects the backup and restore jobs to this node's volumes.
+
+import { hostname } from "node:os";
+import { kindOf } from "../backends.ts";
+import type { LocalVolumes } from "../local.ts";
+import type { Restic } from "../restic/restic.ts";
+import { type SnapshotDeps, plainSnapshots } from "../rsync/snapshot.ts";
+import type { JobHandler, WithSnapshot } from "../types.ts";
+import { backupHandler } from "./back-up.ts";
+import { restoreHandler } from "./restore.ts";
+
+export interface BackupJobDeps extends SnapshotDeps {
+  readonly volumes: LocalVolumes;
+  readonly restic: () => Promise<Restic>;
+}
+
+export async function backupJobs(deps: BackupJobDeps): Promise<Readonly<Record<"backup" | "restore", JobHandler>>> {
+  const { volumes } = deps;
+  const { copies, staging } = volumes;
+  const restic = await deps.restic();
+  const plain = plainSnapshots(deps);
+  const withSnapshot: WithSnapshot = async (name, read, signal) =>
+    kindOf(copies.find(name).record) === "sized"
+      ? (await volumes.sized()).withSnapshot(name, read, signal)
+      : plain(name, read, signal);
+  return {
+    backup: backupHandler({ restic, copies, withSnapshot, hostname }),
+    restore: restoreHandler({ restic, copies, staging, sized: () => volumes.sized() }),
+  };
+}

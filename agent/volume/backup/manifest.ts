@@ -1,0 +1,63 @@
+// The layout of a volume's backup: its files in /volume, and what is needed to recreate the volume in /volume.json.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { SIZED_OPTIONS, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import type { VolumeTemplate } from "../types.ts";
+
+type Strings = Readonly<Record<string, string>>;
+
+export const FILES_DIR = "volume";
+export const MANIFEST_FILE = "volume.json";
+export const MANIFEST_BYTES_MAX = 1_048_576;
+
+export interface Manifest extends VolumeTemplate {
+  /** The space that the files took, which is less than their length if they have holes. */
+  readonly allocatedBytes: number;
+}
+
+/** The text is untrusted. Only options that describe a size are kept, because others could mount a host's path. */
+export function parseManifest(text: string): Manifest {
+  const { allocatedBytes, labels, name, options } = objectIn(text);
+  const isCount = typeof allocatedBytes === "number" && Number.isSafeInteger(allocatedBytes) && allocatedBytes >= 0;
+  if (typeof name !== "string" || !isCount || !isStrings(labels) || !isStrings(options)) throw damaged();
+  return { name, labels, options: onlySized(options), allocatedBytes };
+}
+
+/** The volume that a restore creates. What the service's mount specifies wins over the backup. */
+export function restoredVolume(
+  name: string,
+  manifest: Manifest,
+  mount: Pick<RestoreWork, "labels" | "options">,
+): VolumeTemplate {
+  // Under another name it is not the stack's volume, and must not be removed or pruned with the stack.
+  const labels = Object.entries(manifest.labels).filter(([key]) => name === manifest.name || key !== STACK_LABEL);
+  const requested = onlySized(mount.options);
+  const options = { ...manifest.options, ...requested };
+  // Sizes only grow, so the data may need more than the mount says.
+  const [saved = 0, wanted = 0] = [manifest.options, requested].map((each) => sizedOptions(each)?.capacityBytes);
+  if (saved > wanted) options["size"] = manifest.options["size"] ?? "";
+  return { name, labels: { ...Object.fromEntries(labels), ...mount.labels }, options };
+}
+
+function onlySized(options: Strings): Strings {
+  return Object.fromEntries(Object.entries(options).filter(([key]) => SIZED_OPTIONS.includes(key)));
+}
+
+function objectIn(text: string): Readonly<Record<string, unknown>> {
+  try {
+    return { ...(JSON.parse(text) as object) };
+  } catch {
+    throw damaged();
+  }
+}
+
+function isStrings(value: unknown): value is Strings {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return Object.values(value).every((each) => typeof each === "string");
+}
+
+export function damaged(): SwarmError {
+  return new SwarmError("FailedPrecondition", `the backup's ${MANIFEST_FILE} is invalid; choose another backup`);
+}

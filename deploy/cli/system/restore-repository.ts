@@ -1,0 +1,69 @@
+// `tsswarm system restore --from`: lists a backup repository, or fetches the cluster's state from it.
+
+import { invalid } from "../../../proto/base/errors.ts";
+import { printDecimalBytes } from "../../../proto/base/units.ts";
+import type { RepositoryRequest, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { type Context, print, warn } from "../context.ts";
+import { table } from "../format/table.ts";
+import { type LocationOptions, readRepository } from "../volume/backups/location.ts";
+import { uploads } from "./backup-file.ts";
+import { readPassphrase } from "./backup-secrets.ts";
+
+export interface SourceOptions extends LocationOptions {
+  readonly from?: string;
+  readonly backup?: string;
+}
+
+/** Settings without a flag come from the variables that restic reads. Throws InvalidArgument. */
+export async function readSource(context: Context, options: SourceOptions): Promise<RepositoryRequest> {
+  const variable = (name: string): string | undefined => context.env[name] || undefined;
+  if (options.backup === "") throw invalid("--backup needs the ID of a backup");
+  const region = options.region ?? variable("AWS_DEFAULT_REGION") ?? variable("AWS_REGION");
+  const given = await readRepository(context, options.from, { ...options, ...(region !== undefined && { region }) });
+  const repository = {
+    ...given,
+    accessKeyId: given.accessKeyId || (variable("AWS_ACCESS_KEY_ID") ?? ""),
+    secretAccessKey: given.secretAccessKey || (variable("AWS_SECRET_ACCESS_KEY") ?? ""),
+  };
+  const file = options.passphraseFile ?? variable("RESTIC_PASSWORD_FILE");
+  const passphrase = file === undefined ? variable("RESTIC_PASSWORD") : await readPassphrase(context, file);
+  if (passphrase === undefined) throw invalid("--from needs the repository's passphrase: specify --passphrase-file");
+  return { repository, passphrase, backupRef: options.backup ?? "" };
+}
+
+export async function listRepository(context: Context, request: RepositoryRequest): Promise<void> {
+  const pages = (await context.local()).listRepository(request, { signal: context.signal });
+  const { backups, warnings } = await collectPages(pages);
+  const rows = backups.map(({ clusterId, createdAtMs, id, isEmpty, node, sizeBytes, volume }) => [
+    id.slice(0, 8),
+    utc(createdAtMs),
+    volume === "" ? "(cluster state)" : volume,
+    isEmpty ? "empty" : printDecimalBytes(sizeBytes),
+    node,
+    clusterId,
+  ]);
+  print(context, table([["ID", "CREATED", "VOLUME", "SIZE", "NODE", "CLUSTER"], ...rows]));
+  for (const warning of warnings) warn(context, `WARNING: ${warning}.`);
+}
+
+/** Returns the upload messages for the backup, which has been authenticated. */
+export async function fetchBackup(
+  context: Context,
+  request: RepositoryRequest,
+  header: RestoreHeader,
+): Promise<AsyncIterable<RestoreUpload>> {
+  const parts = await Array.fromAsync((await context.local()).fetchClusterState(request, { signal: context.signal }));
+  const backup = parts[0]?.backup;
+  if (backup === undefined) throw invalid("the daemon sent no backup");
+  const { clusterId, createdAtMs, id } = backup;
+  print(context, `Backup ${id.slice(0, 8)} holds the state of cluster ${clusterId} at ${utc(createdAtMs)}.`);
+  return uploads(
+    parts.map(({ chunk }) => chunk),
+    header,
+  );
+}
+
+function utc(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
+}

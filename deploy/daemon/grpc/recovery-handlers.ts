@@ -1,0 +1,38 @@
+// Reads a backup repository with the operator's passphrase, on a node that need not be in a cluster.
+
+import { invalid } from "../../../proto/base/errors.ts";
+import { ListedBackup } from "../../../proto/gen/backup-control.ts";
+import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
+import type { LocalService, RepositoryRequest } from "../../../proto/gen/local.ts";
+import { type Repositories, withPassphrase, wrongPassphrase } from "../../../proto/model/volume/repository.ts";
+import type { Handlers } from "../../../proto/rpc/methods.ts";
+import { paginate } from "../../../proto/rpc/pages.ts";
+
+export function recoveryHandlers(
+  repositories: Repositories,
+): Pick<Handlers<typeof LocalService>, "fetchClusterState" | "listRepository"> {
+  return {
+    async *listRepository(request, { signal }) {
+      const repository = repositoryOf(request);
+      const listing = await repositories.list(repository, undefined, signal).catch(wrongPassphrase(repository));
+      const all = listing.backups.map((backup) => ListedBackup.create({ ...backup, isEmpty: backup.entries === 0 }));
+      const warnings = listing.isTruncated ? [`only the newest ${all.length} backups are listed`] : [];
+      yield { backups: [], warnings, errors: [] };
+      for (const backups of paginate(all, ListedBackup)) yield { backups, warnings: [], errors: [] };
+    },
+    async *fetchClusterState(request, { signal }) {
+      const repository = repositoryOf(request);
+      const { fetchClusterState } = await import("../../../manager/index.ts");
+      const wanted = { repository, passphrase: request.passphrase, ref: request.backupRef };
+      const state = await fetchClusterState(repositories, wanted, signal).catch(wrongPassphrase(repository));
+      const { clusterId, createdAtMs, id } = state;
+      yield { backup: ListedBackup.create({ id, clusterId, createdAtMs }), chunk: new Uint8Array() };
+      for (const chunk of state.chunks) yield { backup: undefined, chunk };
+    },
+  };
+}
+
+function repositoryOf({ passphrase, repository }: RepositoryRequest): BackupRepository {
+  if (repository === undefined || passphrase.trim() === "") throw invalid("specify a repository and its passphrase");
+  return withPassphrase(repository, passphrase);
+}
