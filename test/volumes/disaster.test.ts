@@ -1,0 +1,143 @@
+// Follows the recovery guide word for word: backs up a cluster with PostgreSQL to an S3 server, destroys every node, and
+// rebuilds it from the S3 credentials, the passphrase and a registry.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { after, test } from "node:test";
+import { stringify } from "yaml";
+import { labNodePaths, switchNamespace } from "../../deploy/lab/lab.ts";
+import { BIN_DIR, unmountAll } from "../../deploy/lab/process.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { startLabRegistry } from "../cluster/support/lab-registry.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { Ledger } from "../stateful/support/ledger.ts";
+import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "../stateful/support/postgres-image.ts";
+import { serveS3 } from "./support/rclone.ts";
+
+const GUIDE = readFileSync(`${import.meta.dirname}/../../docs/guide/recovery.md`, "utf8");
+const SECRET = "the database's password";
+const LOGIN = { username: "ci", password: "registry-word" };
+
+const lab = await openTestLab({ name: "ruin", workers: 1 });
+const registry = await startLabRegistry(lab, { kind: "basic", ...LOGIN, isPublic: false });
+after(() => registry.close());
+const s3 = await serveS3({
+  dir: `${lab.scratch}/s3`,
+  address: "10.77.0.1:9000",
+  namespace: switchNamespace(lab.lab.name),
+});
+after(() => s3.stop());
+/** All that the operator keeps. */
+const safe = `${lab.scratch}/safe`;
+
+/** The commands under each heading of the section, in order. */
+const steps = new Map(
+  (/^## Recover from losing every node\n(.*?)^## /ms.exec(GUIDE)?.[1] ?? "")
+    .split(/^### /m)
+    .map((part) => [part.split("\n")[0], part.match(/^ {4}(?:.*\\\n)*.*$/gm) ?? []] as const)
+    .filter(([, commands]) => commands.length > 0),
+);
+
+async function shell(node: string, command: string): Promise<string> {
+  const env = { PATH: `${BIN_DIR}:${process.env["PATH"]}`, ENDPOINT: s3.endpoint, ACCESS_KEY_ID: s3.accessKeyId };
+  const words = ["bash", "-eo", "pipefail", "-c", `cd ${safe}; ${command}`];
+  const { code, stderr, stdout } = await lab.on(node, words, { env, timeoutMs: 120_000 });
+  assert.equal(code, 0, `${command}\n${stdout}${stderr}`);
+  if (process.env["SHOW"]) console.log(`$ ${command}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+async function follow(heading: string): Promise<string> {
+  const commands = steps.get(heading);
+  assert.ok(commands !== undefined, `the guide has no commands under "${heading}"`);
+  steps.delete(heading);
+  let output = "";
+  for (const command of commands) output += await shell("m1", command);
+  return output;
+}
+
+async function deployShop(): Promise<void> {
+  const image = `${registry.host}/shop/postgres:15`;
+  const path = (name: string): string => `${lab.scratch}/${name}`;
+  await writeFile(path("postgres.tar"), postgresArchive());
+  await lab.run("import", ...IMAGE_CHANGES.flatMap((change) => ["--change", change]), path("postgres.tar"), image);
+  const login = ["login", "--username", LOGIN.username, "--password-stdin", registry.host];
+  assert.equal((await lab.tsswarm("m1", login, { input: LOGIN.password })).code, 0);
+  await lab.run("push", image);
+  await lab.run("rmi", image);
+  await writeFile(path("password"), SECRET);
+  const db = {
+    ...{ image, ports: ["5432:5432"], volumes: [`data:${DATA_DIR}`], secrets: ["password"] },
+    deploy: { placement: { constraints: ["node.role == worker"] } },
+  };
+  const stack = { services: { db }, volumes: { data: {} }, secrets: { password: { file: path("password") } } };
+  await writeFile(path("stack.yml"), stringify(stack));
+  await lab.run("stack", "deploy", "--with-registry-auth", "--compose-file", path("stack.yml"), "shop");
+  for (const name of ["postgres.tar", "password", "stack.yml", "docker"]) await rm(path(name), { recursive: true });
+}
+
+/** The new hosts have the old names and addresses, and nothing else. */
+async function replaceAllHosts(): Promise<void> {
+  const names = lab.lab.nodes.map(({ name }) => name);
+  await Promise.all(names.map((name) => lab.powerOff(name)));
+  for (const name of names) {
+    const { runDir, stateDir } = labNodePaths(lab.lab.name, name);
+    for (const dir of [stateDir, runDir]) {
+      await unmountAll(dir);
+      await rm(dir, { recursive: true });
+    }
+    await lab.start(name);
+  }
+}
+
+test("cluster, stack and database are rebuilt after every node was destroyed", async () => {
+  await mkdir(safe);
+  await writeFile(`${safe}/passphrase`, "correct horse battery staple\n");
+  await writeFile(`${safe}/secret-key`, `${s3.secretAccessKey}\n`);
+  await lab.run("swarm", "update", "--on-volume-unavailable", "empty");
+  await deployShop();
+  await lab.create("local", "--replicas", "0", "tsswarm/demo:1");
+  const ledger = new Ledger(lab.lab);
+  ledger.start();
+  await eventually(
+    () => (ledger.count >= 100 ? true : undefined),
+    () => "the database acknowledges 100 rows",
+  ).finally(() => ledger.stop());
+
+  assert.match(await follow("Prepare"), /no registry is known to have tsswarm\/demo:1 \(service local\):/);
+  await replaceAllHosts();
+
+  const restored = await follow("Restore the cluster's state");
+  assert.match(restored, /^\w{8} +\S+Z +shop_data /m);
+  assert.match(restored, /holds the state of cluster \w+ at \d{4}-.*Z\./);
+  const join = /tsswarm swarm join --token .*/.exec(await follow("Replace the nodes"))?.[0];
+  await shell("w1", join ?? "false");
+  const waiting = await lab.until((view) =>
+    view.node("w1")?.description.volumeSupport === undefined
+      ? undefined
+      : view.wanted("shop_db").find(({ status }) => status.state === TaskState.PENDING && /volume/.test(status.error)),
+  );
+  assert.equal(waiting.nodeId, "");
+  const failed = await lab.tsswarm("m1", ["volume", "backup", "shop_data"]);
+  assert.match(failed.stderr, /restore it with/, "there is no empty volume to back up");
+
+  await follow("Restore the volumes");
+  assert.deepEqual([...steps.keys()], [], "every command of the guide has run");
+  await ledger.verify();
+  await ledger.amcheck();
+  const [task] = await lab.untilRunning("shop_db", 1);
+  const container = task?.status.container?.containerId ?? "";
+  assert.equal(await shell("w1", `tsswarm exec ${container} cat /run/secrets/password`), SECRET);
+
+  const listed = async (): Promise<string> => lab.run("volume", "backups", "shop_data", "--quiet");
+  const before = await listed();
+  await lab.run("volume", "backup", "shop_data", "--schedule", "@yearly", "--keep-last", "1");
+  await lab.run("volume", "backup", "shop_data");
+  const newest = await lab.run("volume", "backup", "shop_data", "--quiet");
+  await eventually(
+    async () => ((await listed()) === newest + before ? true : undefined),
+    () => "retention removes the older of the new backups, and none from before the disaster",
+  );
+});
