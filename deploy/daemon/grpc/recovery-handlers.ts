@@ -15,7 +15,9 @@ export function recoveryHandlers(
     async *listRepository(request, { signal }) {
       const repository = repositoryOf(request);
       const listing = await repositories.list(repository, undefined, signal).catch(wrongPassphrase(repository));
-      const all = listing.backups.map((backup) => ListedBackup.create({ ...backup, isEmpty: backup.entries === 0 }));
+      const all = listing.backups.map(({ clusterId, createdAtMs, entries, id, node, sizeBytes, volume }) =>
+        ListedBackup.create({ id, volume, node, clusterId, createdAtMs, sizeBytes, isEmpty: entries === 0 }),
+      );
       const warnings = listing.isTruncated ? [`only the newest ${all.length} backups are listed`] : [];
       yield { backups: [], warnings, errors: [] };
       for (const backups of paginate(all, ListedBackup)) yield { backups, warnings: [], errors: [] };
