@@ -38,9 +38,9 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack, store } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  const kept = withKeptSettings(withExplicitSharing(labelled(requested.spec, stack)), before?.spec);
-  validateServiceSpec(kept);
-  const meant = checkedScaling(effectiveSpec(view, kept, { before: before?.spec, store }), before?.spec);
+  const written = withExplicitSharing(labelled(requested.spec, stack));
+  validateServiceSpec(withKeptSettings(written, before?.spec));
+  const meant = checkedScaling(effectiveSpec(view, written, { before: before?.spec, store }), before?.spec);
   checkImageVolumes(requested.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
