@@ -36,7 +36,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
-    if (isHidden(change) || isJobProgress(change)) continue;
+    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     if (change.kind === "service") drafts.push(...scalingDecision(change));
@@ -57,6 +57,13 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
 function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
   if (kind !== "volumeJob" || action !== "update") return false;
   return old?.status.state === object.status.state && old.status.error === object.status.error;
+}
+
+function isReplicaRefresh({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind !== "volume" || action !== "update" || old?.disk === undefined || old.disk.replicatedAtMs === 0)
+    return false;
+  const disk = object.disk && { ...object.disk, replicatedAtMs: old.disk.replicatedAtMs };
+  return equalValues({ ...object, disk, meta: old.meta }, old);
 }
 
 function draftOf(change: StoreEvent, find: Find): Draft {

@@ -11,6 +11,7 @@ import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
+import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
@@ -168,9 +169,9 @@ function btrfs({ spec }: NormalizedTask): Filter | undefined {
   };
 }
 
-/** Whether the node can have volumes with a size. */
+/** Whether the node can have volumes with a size. Its support is not stored if it registered during an upgrade. */
 export function hasBtrfs({ description }: NormalizedNode): boolean {
-  return description.volumeSupport?.btrfs === true;
+  return description.volumeSupport?.btrfs ?? levelOfVersion(description.engineVersion) >= VOLUME_SUPPORT.level;
 }
 
 function volumeDrivers({ spec }: NormalizedTask): Filter | undefined {

@@ -18,6 +18,7 @@ import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { hostOf, isHome } from "./copies.ts";
 import { nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { hasReplicas } from "./replicas/desired.ts";
 import { sizedWarnings } from "./replicas/warnings.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
 import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
@@ -101,5 +102,7 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))
     return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
-  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: move the data with "tsswarm node drain --move-volumes ${host}", stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  const stays = `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: move the data with "tsswarm node drain --move-volumes ${host}"`;
+  if (hasReplicas(view, service)) return `${stays}, or stop it with "tsswarm node drain --force ${host}"`;
+  return `${stays}, stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
 }

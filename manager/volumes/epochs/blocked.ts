@@ -6,7 +6,7 @@ import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf } from "../copies.ts";
+import { hostOf, isHome } from "../copies.ts";
 import { operationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
 
@@ -21,15 +21,16 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
   const host = hostOf(tx, copy);
   const where = `volume ${name} on ${host}`;
   const state = diskStateOf(copy);
+  const removeIt = isHome(copy) ? "" : `, or remove it there with "tsswarm volume rm ${name}"`;
   if (state === VolumeDisk_State.REPLICA)
-    return `${where} is a replica: promote it with "tsswarm volume failover ${name}"`;
+    return `${where} is a replica: promote it with "tsswarm volume failover ${name}"${removeIt}`;
   const useIt = `use this copy, without any later changes, with "tsswarm volume use ${name} ${host}"`;
   if (state === VolumeDisk_State.SEALED)
     return operationOn(tx, name)?.kind === "move"
       ? `it is waiting for the move of volume ${name}`
       : `${where} was locked by a move that may have finished: bring back the node with the newer copy, or ${useIt}`;
   if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy))
-    return `${where} was replaced by a newer copy: bring back the node that has it, or ${useIt}`;
+    return `${where} was replaced by a newer copy: bring back the node that has it, or ${useIt}${removeIt}`;
   const twin = relativesOf(tx, copy).find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
   if (twin === undefined) return undefined;
   return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}: choose the right copy with "tsswarm volume use ${name} NODE"`;

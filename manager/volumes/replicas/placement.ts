@@ -15,6 +15,7 @@ import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
+import { epochJobsOf } from "../epochs/jobs.ts";
 import { servicesOn, withCompanions } from "./desired.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
@@ -52,7 +53,8 @@ export function placeReplicas(tx: ReadTx, replicated: Replicated, now: UnixMs): 
   const isEnough = best.length >= desired && best.every((holder) => holder.isComplete);
   const failing = holders.filter((holder) => holder.until <= now && !holder.isComplete);
   const kept = isEnough ? best : holders.filter((holder) => !failing.slice(0, -FAILING_MAX).includes(holder));
-  const added = best.length < desired ? candidates(tx, replicated).slice(0, desired - best.length) : [];
+  const chosen = best.length < desired ? candidates(tx, replicated).slice(0, desired - best.length) : [];
+  const added = chosen.filter((nodeId) => !isBeingRetired(tx, home, nodeId));
   return {
     nodeIds: [...kept.map(({ job }) => job.nodeId), ...added],
     recheckAtMs: Math.min(Infinity, ...good.map(({ until }) => until)),
@@ -110,5 +112,12 @@ function costOn(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): number 
   if (copy === undefined) return NEW_COPY_COST;
   if (lineageOf(copy) !== lineageOf(home) || (copy.disk?.capacityBytes ?? 0) === 0) return Infinity;
   if (isReplica(copy)) return isComplete(tx, home, nodeId) ? 0 : 1;
-  return diskStateOf(copy) === VolumeDisk_State.RETIRED ? 2 : Infinity;
+  return diskStateOf(copy) === VolumeDisk_State.RETIRED || isBeingRetired(tx, home, nodeId) ? 2 : Infinity;
+}
+
+/** The previous home is worth waiting for, because it needs only the changes. */
+function isBeingRetired(tx: ReadTx, { name }: NormalizedVolumeCopy, nodeId: string): boolean {
+  return epochJobsOf(tx, { id: copyId({ name, nodeId }) }).some(
+    ({ status, work }) => work?.$case === "retire" && status.error === "",
+  );
 }

@@ -1,9 +1,14 @@
 // `volume failover`: promotes replicas in place of their homes. Only records change, and the passes then replace the
 // tasks.
 
-import type { FailoverVolumeRequest, FailoverVolumeResponse } from "../../../../proto/gen/volumes.ts";
+import {
+  type FailoverVolumeRequest,
+  type FailoverVolumeResponse,
+  VolumeDisk_State,
+} from "../../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
+import { diskStateOf } from "../../../../proto/model/volume/epoch.ts";
 import { isReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { isAvailable } from "../../../placement/filters.ts";
@@ -11,6 +16,7 @@ import { rejectedByState } from "../../../placement/rejections.ts";
 import type { ReadTx, WriteTx } from "../../../store/tx.ts";
 import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { activateCopy } from "../../../volumes/epochs/activate.ts";
+import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
 import { VolumeNames } from "../../../volumes/names.ts";
 import { withCompanions } from "../../../volumes/replicas/desired.ts";
@@ -108,7 +114,12 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
     return best.id === replica.id ? [] : [`node ${hostOf(tx, best)} has a fresher replica of volume ${source.name}`];
   });
   const isUp = tx.nodes.get(first.nodeId)?.status.hostAnswers === true;
+  const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
   return [
+    ...sealed.map(
+      (copy) =>
+        `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, which "tsswarm volume use" can switch to`,
+    ),
     ...(isUp ? [`the host of ${hostOf(tx, first)} still responds, so its containers are probably running`] : []),
     ...(promotions.length > 1
       ? ["each volume is replicated separately, so their contents are from different times"]

@@ -5,10 +5,15 @@ import { test } from "node:test";
 import { failoverProgress } from "../../../../manager/control/volumes/failover/progress.ts";
 import { statusOf } from "../../../../manager/control/volumes/status.ts";
 import { neededVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
+import { commitEvents } from "../../../../manager/events/commit-events.ts";
+import { activateCopy } from "../../../../manager/volumes/epochs/activate.ts";
+import { desiredJobs, sourcesOf } from "../../../../manager/volumes/replicas/jobs.ts";
 import { REPLACE_AFTER_MS } from "../../../../manager/volumes/replicas/placement.ts";
 import { homeWarnings } from "../../../../manager/volumes/warnings.ts";
 import { type Mount, NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { VolumeMove, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
+import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { replicaHealth } from "../../../../proto/model/volume/replica-health.ts";
 import { EpochCluster, replicated } from "../../../support/epoch-cluster.ts";
@@ -259,4 +264,35 @@ test("in any history, tasks start only on the latest promoted copy, and the repl
     assert.deepEqual([cluster.jobs().length, healthOf(cluster)], [1, ["ok"]]);
   };
   fc.assert(fc.property(events, check), { numRuns: 15 });
+});
+
+test("replicas follow a move to their own node", () => {
+  const cluster = running();
+  const move = VolumeMove.create({ id: "move", volumes: ["data"], sourceNodeId: "a", targetNodeId: "b" });
+  const desiredWith = (phase: VolumeMove_Phase): readonly string[] =>
+    cluster.commit((tx) => {
+      tx.volumeMoves.create(withMeta({ ...move, phase }));
+      const jobs = sourcesOf(tx, "data").flatMap((source) => desiredJobs(tx, source, tx.atMs).jobs);
+      tx.volumeMoves.remove(move.id);
+      return jobs.map(({ nodeId }) => nodeId);
+    });
+  assert.deepEqual([desiredWith(VolumeMove_Phase.PREPARING), desiredWith(VolumeMove_Phase.COPYING)], [["b"], []]);
+  const [target] = cluster.view.volumes.byNode("b");
+  assert.ok(target);
+  cluster.commit((tx) => activateCopy(tx, target, { services: ["db"], stagedId: move.id, now: tx.atMs }));
+  cluster.settle(10_000);
+  assert.deepEqual(
+    [cluster.first("db").nodeId, cluster.view.volumeJobs.all().map((job) => job.peerNodeId)],
+    ["b", ["b"]],
+  );
+  assert.deepEqual(healthOf(cluster), ["ok"]);
+  assert.deepEqual(cluster.states("data"), ["a: replica", "b: active"]);
+});
+
+test("a refreshed replica causes no event", () => {
+  const cluster = running();
+  const counts: number[] = [];
+  cluster.store.subscribe((commit) => counts.push(commitEvents({ ...commit, view: cluster.view }).length));
+  cluster.settle(10_000);
+  assert.deepEqual(counts, [0]);
 });
