@@ -1,0 +1,84 @@
+// Moves the volume of a task that keeps writing, with the real CLI, daemons and rsync.
+
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+
+const lab = await openTestLab({ name: "move", workers: 2 });
+/** Continues the file's numbering, and writes a last line when it is told to stop. */
+const COUNTER = [
+  "sh",
+  "-c",
+  "touch /data/log; n=$(wc -l < /data/log); trap 'stop=1' TERM; until [ $stop ]; do sleep .05; echo $((n += 1)) $(hostname) >> /data/log; done; echo $((n + 1)) stopped >> /data/log",
+];
+
+const dirOn = (host: string): string => `${labNodePaths(lab.lab.name, host).stateDir}/volumes/data/_data`;
+
+/** Waits until the task writes on the host, checks that no line is missing, and returns who wrote in turn. */
+async function writersOn(host: string): Promise<readonly string[]> {
+  const read = (): readonly string[] => readFileSync(`${dirOn(host)}/log`, "utf8").split("\n").slice(0, -1);
+  await eventually(
+    () => read().at(-1)?.endsWith(host) || undefined,
+    () => `a write on ${host}`,
+  );
+  const lines = read().map((line) => line.split(" "));
+  assert.deepEqual(
+    lines.map(([number]) => Number(number)),
+    lines.map((_, index) => index + 1),
+  );
+  return lines.map(([, who = ""]) => who).filter((who, index, all) => who !== all[index - 1]);
+}
+
+test("volume move takes a running task and its last write to another node", async () => {
+  await lab.run("node", "update", "--availability", "pause", "w2");
+  const where = ["--constraint", "node.role==worker", "--hostname", "{{.Node.Hostname}}"];
+  await lab.create("db", ...where, "--mount", "src=data,dst=/data", "tsswarm/demo:1", ...COUNTER);
+  await lab.untilRunning("db", 1);
+  await lab.run("node", "update", "--availability", "active", "w2");
+  writeFileSync(`${dirOn("w1")}/ballast`, Buffer.alloc(20e6, 1));
+
+  assert.match(await lab.run("volume", "move", "--plan", "data", "w2"), /^data +20(\.\d+)?MB +w1 -> w2 +db$/m);
+  const rejected = await lab.tsswarm("m1", ["volume", "move", "data", "m1"]);
+  assert.equal(rejected.code, 1);
+  assert.match(rejected.stderr, /constraints or platforms of service db exclude node m1/);
+
+  assert.match(await lab.run("volume", "move", "data", "w2"), /copying[^]*\nMoved volume data from w1 to w2\.\n$/);
+  assert.deepEqual(await writersOn("w2"), ["w1", "stopped", "w2"]);
+  const copies = await lab.run("volume", "ls", "--cluster", "--format", "{{.Node}} {{.Status}}");
+  assert.equal(copies, "w1 stale\nw2 home\n");
+});
+
+test("a drain whose move fails leaves the task running, and succeeds when it is repeated", async () => {
+  const blocked = await lab.tsswarm("m1", ["node", "drain", "--wait", "w2"]);
+  assert.equal(blocked.code, 1);
+  assert.match(blocked.stderr, /tsswarm node drain --move-volumes w2/);
+  assert.match(await lab.run("node", "drain", "--move-volumes", "--plan", "w2"), /^~ +db\.1 +w2 -> w1$/m);
+
+  // A standalone container keeps the source from being sealed, which fails the move after the task has stopped.
+  const user = ["run", "-d", "--name", "user", "-v", "data:/data", "tsswarm/demo:1"];
+  assert.equal((await lab.tsswarm("w2", user)).code, 0);
+  const failed = await lab.tsswarm("m1", ["node", "drain", "--move-volumes", "--wait", "w2"]);
+  assert.equal(failed.code, 1);
+  assert.match(failed.stderr, /failed to move volume data from w2 to w1: .*in use/);
+  assert.deepEqual(await writersOn("w2"), ["w1", "stopped", "w2", "stopped", "w2"]);
+
+  assert.equal((await lab.tsswarm("w2", ["rm", "-f", "user"])).code, 0);
+  await lab.run("node", "drain", "--move-volumes", "--wait", "w2");
+  assert.deepEqual(await writersOn("w1"), ["w1", "stopped", "w2", "stopped", "w2", "stopped", "w1"]);
+});
+
+test("a move survives a restart of the leader and of both nodes, and its command follows it", async () => {
+  await lab.run("node", "update", "--availability", "active", "w2");
+  await lab.kill("w2");
+  await lab.run("volume", "move", "--detach", "data", "w2");
+  await lab.kill("m1");
+  await lab.kill("w1");
+  await lab.start("m1");
+  const following = lab.run("volume", "move", "data", "w2");
+  await Promise.all([lab.start("w1"), lab.start("w2")]);
+  await following;
+  assert.deepEqual((await writersOn("w2")).slice(-3), ["w1", "stopped", "w2"]);
+});
