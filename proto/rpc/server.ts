@@ -21,6 +21,7 @@ import { assert, defined } from "../base/assert.ts";
 import { systemClock } from "../base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
+import { Notifier } from "../base/notifier.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
 import { MESSAGE_BYTES_MAX } from "./channel.ts";
 import { originalCaller } from "./forwarded.ts";
@@ -256,10 +257,8 @@ export class RpcServer {
         const input =
           "read" in call ? untilEndMarker(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
         const output = handler(input, context) as AsyncIterable<unknown>;
-        for await (const message of output) {
-          if (call.cancelled) return;
-          if (!call.write(message)) await drainedOrAborted(call, context.signal);
-        }
+        await writeAll(call, output, context.signal);
+        if (call.cancelled) return;
         call.end();
       })
         .finally(live.release)
@@ -292,6 +291,31 @@ interface LiveCall {
 }
 
 type AnyHandler = (input: unknown, context: CallContext) => unknown;
+
+async function writeAll(
+  call: ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>,
+  output: AsyncIterable<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  const flushed = new Notifier();
+  let unflushed = 0;
+  const onFlush = (): void => {
+    unflushed -= 1;
+    if (unflushed === 0) flushed.raise();
+  };
+  try {
+    for await (const message of output) {
+      if (call.cancelled) return;
+      unflushed += 1;
+      if (!call.write(message, onFlush)) await drainedOrAborted(call, signal);
+    }
+  } catch (error) {
+    // The error makes a waiting reader of the requests destroy the call, which drops a status queued behind writes.
+    const isPending = (): boolean => "read" in call && unflushed > 0 && !signal.aborted;
+    while (isPending()) await flushed.wait(signal).catch(() => undefined);
+    throw error;
+  }
+}
 
 function drainedOrAborted(
   call: ServerWritableStream<unknown, unknown> | ServerDuplexStream<unknown, unknown>,

@@ -19,7 +19,10 @@ const dirOn = (host: string): string => `${labNodePaths(lab.lab.name, host).stat
 
 /** Waits until the task writes on the host, checks that no line is missing, and returns who wrote in turn. */
 async function writersOn(host: string): Promise<readonly string[]> {
-  const read = (): readonly string[] => readFileSync(`${dirOn(host)}/log`, "utf8").split("\n").slice(0, -1);
+  const read = (): readonly string[] =>
+    readFileSync(`${dirOn(host)}/log`, "utf8")
+      .split("\n")
+      .slice(0, -1);
   await eventually(
     () => read().at(-1)?.endsWith(host) || undefined,
     () => `a write on ${host}`,

@@ -138,6 +138,18 @@ test("frames go both ways and the end of input ends the stream", async () => {
   });
 });
 
+test("an error that directly follows a response arrives, while the handler is waiting for a request", async () => {
+  const stream: DispatcherHandlers["stream"] = async function* (requests) {
+    void Array.fromAsync(requests).catch(() => undefined);
+    yield await Promise.resolve(frame("accepted"));
+    throw new SwarmError("FailedPrecondition", "it is in use");
+  };
+  await withServer({ stream }, async (client) => {
+    const open = new ReadableStream<StreamFrame>({ start: (controller) => controller.enqueue(frame("open")) });
+    await assert.rejects(Array.fromAsync(client.stream(open, { signal: AbortSignal.timeout(10_000) })), /it is in use/);
+  });
+});
+
 // With windows larger than the socket's buffers, two Node peers can each stop reading while they wait to write.
 test("streams that are full in both directions finish, with tiny frames and large ones", async () => {
   await withServer({}, async (client) => {
