@@ -73,6 +73,8 @@ test("a restore has everything that the volume had, and so has one with plain re
   const { activate, backUp, dir, plain, repositories, repository, restore, volumes } = await open(t);
   const data = await createVolume(volumes);
   fillWithOddities(data);
+  // restic 0.14 does not store the extended attributes of symbolic links.
+  shell("ln -sf /etc/hostname absolute; chown -h 7:8 absolute", data);
   const socket = createServer().listen(join(data, "sub/empty/socket"));
   await once(socket, "listening");
   const snapshotId = await backUp({ clusterId: "c1" }).finally(() => socket.close());
@@ -177,9 +179,9 @@ test("cancelled jobs leave no lock and no complete copy, and can be repeated", a
   const bytes = randomBytes(24 * 2 ** 20);
   writeFileSync(join(await createVolume(volumes), "file"), bytes);
   const path = join(dir, "slow-restic");
-  writeFileSync(path, '#!/bin/sh\nexec /usr/bin/restic --limit-upload=256 --limit-download=4096 "$@"\n', {
-    mode: 0o755,
-  });
+  // restic 0.14 needs a free connection to remove its lock.
+  const flags = "--limit-upload=256 --limit-download=4096 --option=local.connections=8";
+  writeFileSync(path, `#!/bin/sh\nexec /usr/bin/restic ${flags} "$@"\n`, { mode: 0o755 });
   const cancelled = (): Watch => {
     const stop = new AbortController();
     const progress = ({ doneBytes = 0 }: JobProgress): void => {
