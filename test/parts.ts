@@ -107,6 +107,7 @@ export const PARTS: readonly Part[] = [
         "history/history-query.test.ts": "queries a week of history",
         "history/files.test.ts": "crashes and fills the disk under the history",
         "backup/backup-encryption.test.ts": "derives keys with scrypt, which is slow by design",
+        "backup/from-repository.test.ts": "derives keys with scrypt",
         "image/image-peers.test.ts": "ten nodes transfer images over TLS",
         "agent/stats/stats.test.ts": "stores more than a week of stats",
         "task/capsules.test.ts": "writes more than a thousand capsules",

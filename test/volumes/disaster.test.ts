@@ -45,7 +45,6 @@ async function shell(node: string, command: string): Promise<string> {
   const words = ["bash", "-eo", "pipefail", "-c", `cd ${safe}; ${command}`];
   const { code, stderr, stdout } = await lab.on(node, words, { env, timeoutMs: 120_000 });
   assert.equal(code, 0, `${command}\n${stdout}${stderr}`);
-  if (process.env["SHOW"]) console.log(`$ ${command}\n${stdout}${stderr}`);
   return stdout + stderr;
 }
 
@@ -110,7 +109,8 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   await replaceAllHosts();
 
   const restored = await follow("Restore the cluster's state");
-  assert.match(restored, /^\w{8} +\S+Z +shop_data /m);
+  const before = restored.match(/^\w{8}(?= +\S+Z +shop_data )/gm);
+  assert.ok(before !== null, restored);
   assert.match(restored, /holds the state of cluster \w+ at \d{4}-.*Z\./);
   const join = /tsswarm swarm join --token .*/.exec(await follow("Replace the nodes"))?.[0];
   await shell("w1", join ?? "false");
@@ -125,6 +125,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
 
   await follow("Restore the volumes");
   assert.deepEqual([...steps.keys()], [], "every command of the guide has run");
+  assert.match(await lab.run("system", "restore", "--status"), /No restore is waiting/);
   await ledger.verify();
   await ledger.amcheck();
   const [task] = await lab.untilRunning("shop_db", 1);
@@ -132,12 +133,15 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   assert.equal(await shell("w1", `tsswarm exec ${container} cat /run/secrets/password`), SECRET);
 
   const listed = async (): Promise<string> => lab.run("volume", "backups", "shop_data", "--quiet");
-  const before = await listed();
-  await lab.run("volume", "backup", "shop_data", "--schedule", "@yearly", "--keep-last", "1");
-  await lab.run("volume", "backup", "shop_data");
-  const newest = await lab.run("volume", "backup", "shop_data", "--quiet");
-  await eventually(
-    async () => ((await listed()) === newest + before ? true : undefined),
-    () => "retention removes the older of the new backups, and none from before the disaster",
+  const manual = await lab.run("volume", "backup", "shop_data", "--quiet");
+  await lab.run("volume", "backup", "shop_data", "--schedule", "* * * * *", "--keep-last", "1");
+  const remaining = await eventually(
+    () => listed().then((ids) => (ids.includes(manual) ? undefined : ids)),
+    () => "retention removes the rebuilt cluster's first backup",
+    { stepMs: 3_000 },
+  );
+  assert.ok(
+    before.every((id) => remaining.includes(id)),
+    "retention leaves the backups from before the disaster",
   );
 });

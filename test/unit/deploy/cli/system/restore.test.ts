@@ -1,7 +1,10 @@
 // Tests `tsswarm system restore` after the restore itself: listing differences, applying, and conflicting flags.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
+import { ListBackupsResponse } from "../../../../../proto/gen/backup-control.ts";
+import type { RepositoryRequest } from "../../../../../proto/gen/local.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
 import { runCommand } from "../../../../support/run-command.ts";
 
@@ -41,10 +44,34 @@ test("rejects conflicting flags before any request", async () => {
     [["--status", "--apply"], /--status only lists/],
     [["--status", "nightly.backup"], /--status only lists/],
     [["--apply", "--passphrase-file", "phrase"], /need a backup file/],
+    [["--from", "/mnt/backups", "nightly.backup"], /--from cannot be combined/],
+    [["--from", "/mnt/backups", "--list", "--apply"], /--list only lists/],
+    [["--from", "/mnt/backups"], /needs the repository's passphrase/],
+    [["--backup", "4f2a91c0", "nightly.backup"], /need --from/],
   ] as const;
   for (const [words, message] of cases) {
     const { code, err } = await runCommand(["system", "restore", ...words]);
     assert.equal(code, 1);
     assert.match(err, message);
   }
+});
+
+test("--list takes credentials from restic's variables, and prints what the repository holds", async () => {
+  const requests: RepositoryRequest[] = [];
+  const backups = [
+    { id: "4f2a91c0aa", clusterId: "c1", node: "m1", sizeBytes: 2_000 },
+    { id: "77b0c3d2bb", clusterId: "c1", node: "w1", volume: "db", isEmpty: true },
+  ];
+  const listRepository = (request: RepositoryRequest): AsyncIterable<ListBackupsResponse> => {
+    requests.push(request);
+    return Readable.from([ListBackupsResponse.create({ backups })]);
+  };
+  const env = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "key", AWS_REGION: "eu-west-1", RESTIC_PASSWORD: "pw" };
+  const words = ["system", "restore", "--from", "s3://bucket/prod", "--list"];
+  const { out } = await runCommand(words, { env, local: { listRepository } });
+  const url = "s3:https://s3.eu-west-1.amazonaws.com/bucket/prod";
+  assert.partialDeepStrictEqual(requests, [
+    { passphrase: "pw", repository: { url, accessKeyId: "id", secretAccessKey: "key", region: "eu-west-1" } },
+  ]);
+  assert.match(out, /^4f2a91c0 +1970-01-01T00:00:00Z +\(cluster state\) +2kB +m1 +c1\n77b0c3d2 .* db +empty +w1/m);
 });

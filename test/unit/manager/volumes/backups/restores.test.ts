@@ -161,3 +161,13 @@ test("the newest backup with files is the default, and the mount's size is passe
   await cluster.ok("restore data --backup 00000003 -d");
   assert.equal(restoreWork(cluster).snapshotId, ids[2]);
 });
+
+test("a rebuilt cluster prefers its earlier backups to a newer one of another cluster", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const clusterId = cluster.view.clusters.all()[0]?.id ?? "";
+  const own = cluster.addBackup({ volume: "data", series: "earlier", clusterId });
+  cluster.addBackup({ volume: "data", series: "other", clusterId: "another" });
+  for (const id of ["a", "b", "c"]) cluster.silent.add(id);
+  assert.match((await cluster.cli("restore data -d")).err, /by another cluster/);
+  assert.equal(restoreWork(cluster).snapshotId, own);
+});
