@@ -29,6 +29,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Back it up every night, and keep a week", "tsswarm volume backup data --schedule @daily --keep-daily 7"],
     ["Back up the cluster's state every night", "tsswarm volume backup --cluster-state --schedule @daily"],
   ],
+  "volume move": [
+    ["Show what would move, and its size", "tsswarm volume move --plan data w2"],
+    ["Move a volume and its tasks", "tsswarm volume move data w2"],
+  ],
   "volume backups": [["Show whether the scheduled backups work", "tsswarm volume backups --schedules"]],
   "volume snapshots": [["Find the data that a failover left behind", "tsswarm volume snapshots data"]],
   "volume restore": [
@@ -65,6 +69,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "node drain": [
     ["Preview a drain", "tsswarm node drain --plan w1"],
     ["Drain a node and wait until its tasks run elsewhere", "tsswarm node drain --wait w1"],
+    ["Take databases along with their volumes", "tsswarm node drain --move-volumes --wait w1"],
   ],
   "node update": [
     ["Add a label for placement constraints", "tsswarm node update --label-add zone=a w1"],

@@ -103,7 +103,9 @@ export class MoveTasksPass implements Pass {
     );
     const isDesired = wantsToRun(task.desiredState) && service !== undefined && !service.pendingDelete;
     const isAtTarget = move !== undefined && (task.nodeId === "" || task.nodeId === move.targetNodeId);
-    if (isDesired && isAtTarget && before !== undefined && isServing(before)) return true;
+    const isNeeded = isDesired && isAtTarget && before !== undefined && isServing(before);
+    // A rollback can leave the task up to date and its placeholder outdated.
+    if (isNeeded && (!isOutdated(tx, task, service) || isOutdated(tx, before, service))) return true;
     if (!tx.fits(run.limit, [task])) return false;
     const isLast = isDesired && (before === undefined || !wantsToRun(before.desiredState));
     if (isLast && !this.#replace(tx, { old: task, service }, run)) return false;

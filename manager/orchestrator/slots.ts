@@ -5,7 +5,9 @@
 
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
+import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { type SlotName, slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -50,6 +52,13 @@ function slotOfTasks(all: readonly NormalizedTask[]): Slot | undefined {
   if (current === undefined) return undefined;
   const outgoing = tasks.find((task) => task.id === current.replaces && wantsToRun(task.desiredState));
   return { slot: current.slot, tasks, current, outgoing };
+}
+
+/** Hides a volume move's placeholder behind its up-to-date task, because nothing should wait for it to start. */
+export function withoutPlaceholder(tx: ReadTx, slot: Slot, service: NormalizedService): Slot {
+  const { current, outgoing } = slot;
+  if (!isPlaceholder(current) || outgoing === undefined || isOutdated(tx, outgoing, service)) return slot;
+  return { ...slot, current: outgoing, outgoing: undefined, tasks: slot.tasks.filter((task) => task !== current) };
 }
 
 /** States of a task that exited without being asked to. */

@@ -15,7 +15,7 @@ import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
-import { type Slot, isFinished, slotsOf } from "../orchestrator/slots.ts";
+import { type Slot, isFinished, slotsOf, withoutPlaceholder } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { isOnDownNode } from "../store/lookups.ts";
@@ -58,9 +58,9 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService): Servi
   const { spec } = service;
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
   const isIdle = scheduleOf(spec) !== undefined || (isBegun(service) && service.jobStatus?.halted === true);
-  const fresh = (isIdle ? [] : slotsOf(tx, service.id)).filter(
-    ({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service),
-  );
+  const fresh = (isIdle ? [] : slotsOf(tx, service.id))
+    .map((slot) => withoutPlaceholder(tx, slot, service))
+    .filter(({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service));
   const stages = Object.groupBy(fresh, (slot) => stageOf(tx, slot, service));
   const { running = [], completed = [], waiting = [] } = stages;
   const troubles = (slots: readonly Slot[]): Failure | undefined =>

@@ -62,7 +62,8 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
 export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest): VolumeMove {
   const { name } = request;
   checkVolumeName(name);
-  const [move, ...others] = movesOf(tx, request);
+  const moves = movesOf(tx, request);
+  const [move = moves[0], ...others] = moves.filter(isBeforeCommit);
   if (move === undefined) throw new SwarmError("NotFound", `volume ${name} is not being moved`);
   if (others.length > 0)
     throw new SwarmError("InvalidArgument", `volume ${name} is being moved from several nodes: choose one with --from`);

@@ -21,7 +21,7 @@ import { replaceableSlots, spareSlots } from "../canary/slots.ts";
 import { afterObservation } from "../canary/verdict.ts";
 import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
-import { type Slot, isFilled, slotsOf } from "../slots.ts";
+import { type Slot, isFilled, slotsOf, withoutPlaceholder } from "../slots.ts";
 import {
   type Verdict,
   afterFailures,
@@ -223,7 +223,10 @@ function nextStatus(service: NormalizedService, view: UpdateView, now: UnixMs): 
  * Returns the slots after giving each matching task the latest version number, or undefined if the transaction is full.
  */
 function currentSlots(tx: WriteTx, service: NormalizedService, limit: number): readonly Slot[] | undefined {
-  const slotsNow = (): readonly Slot[] => slotsOf(tx, service.id).filter((slot) => isFilled(slot, service));
+  const slotsNow = (): readonly Slot[] =>
+    slotsOf(tx, service.id)
+      .filter((slot) => isFilled(slot, service))
+      .map((slot) => withoutPlaceholder(tx, slot, service));
   const slots = slotsNow();
   const stale = slots.filter(({ current }) => isStale(current, service) && !isOutdated(tx, current, service));
   if (!stale.every(({ current }) => refresh(tx, { task: current, service }, limit))) return undefined;

@@ -18,8 +18,8 @@ const STALL_MS = 600_000;
 const FINAL_STALL_MS = 120_000;
 /** The limit on the final round, even with progress. */
 const FINAL_MAX_MS = 900_000;
-/** The delays before further attempts, which together outlast a daemon's restart. */
-const RETRY_DELAYS_MS = [1_000, 2_000, 4_000, 8_000, 15_000];
+/** The delays before further attempts. With those that a job makes itself, they outlast a daemon's restart. */
+const RETRY_DELAYS_MS = [1_000, 4_000, 10_000];
 /** Failures that another attempt would only repeat. */
 const LASTING = /\bspace\b|\bin use\b/i;
 

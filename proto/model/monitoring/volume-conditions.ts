@@ -6,7 +6,7 @@ import type { VolumeJob } from "../../gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
 import { backupErrorOf, backupHealthOf } from "../volume/backup-health.ts";
-import { hasMoveFailed, isMoveActive } from "../volume/move.ts";
+import { CANCELLED_ERROR, hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
 import type { Finding } from "./conditions.ts";
@@ -70,5 +70,6 @@ export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[])
     .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   if (move === undefined) return "well";
   if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
+  if (move.error === CANCELLED_ERROR) return "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
 }

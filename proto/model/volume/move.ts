@@ -12,7 +12,7 @@ type WithPhase = Pick<VolumeMove, "phase">;
 /** Task.cause of a placeholder. */
 export const PLACEHOLDER_CAUSE = "move";
 
-/** The error of a move that an operator cancelled. */
+/** The error of a move that an operator cancelled, also by ending its drain. */
 export const CANCELLED_ERROR = "it was cancelled";
 
 /**

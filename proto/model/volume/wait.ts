@@ -2,6 +2,7 @@
 
 import type { NormalizedTask } from "../objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../task/state.ts";
+import { isPlaceholder } from "./move.ts";
 
 /** The prefix of the manager/volumes messages that need an operator's action. */
 const OBSTACLE = /^(volume|bind mount) \S/;
@@ -20,6 +21,8 @@ export function volumeWarningOf({ desiredState, status, volumes }: NormalizedTas
 }
 
 /** A replacement task that waits until its predecessor has stopped writing. */
-export function isStandby({ desiredState, replaces, spec }: NormalizedTask): boolean {
+export function isStandby(task: NormalizedTask): boolean {
+  const { desiredState, replaces, spec } = task;
+  if (isPlaceholder(task)) return false;
   return replaces !== "" && desiredState === TaskState.READY && spec.container.mounts.length > 0;
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { updateNode } from "../../../../../manager/control/nodes/nodes.ts";
 import { planDrainMoves } from "../../../../../manager/control/plan/moves.ts";
-import { forgetVolume } from "../../../../../manager/control/volumes/forget.ts";
+import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
@@ -126,16 +126,17 @@ test("under empty, a task whose source is lost during the final copy waits for i
   assert.equal(cluster.first("db").nodeId, "a");
 });
 
-test("giving up the home fails the move, which does not bring the home back", () => {
+test("removing the volume fails the move, which does not bring the home back", () => {
   const cluster = database(VolumePolicy.WAIT);
   cluster.scale("db", 0);
   cluster.settle();
   const id = cluster.move("data", "b");
   cluster.reach(id, FINISHING);
-  cluster.commit((tx) => forgetVolume(tx, { name: "data", nodeRef: "", dryRun: false }));
+  const removal = { name: "data", removed: true, present: false, hasData: false, shared: false };
+  cluster.commit((tx) => storeReports(tx, "a", [removal]));
   cluster.settle();
   assert.match(cluster.moveOf(id).error, /removed, given up or replaced/);
-  assert.deepEqual(cluster.copies("data"), ["a: stale"]);
+  assert.deepEqual(cluster.copies("data"), []);
 });
 
 test("a move in a restored state fails without giving the source a new epoch", () => {

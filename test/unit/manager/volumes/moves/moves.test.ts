@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { why } from "../../../../../manager/control/why/why.ts";
+import { serviceProgressOf } from "../../../../../manager/stacks/service-progress.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { NodeSpec_Availability, Resources, VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { isCompleted } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../../../proto/model/volume/move.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
@@ -143,6 +145,19 @@ for (const [name, act] of Object.entries(MEANWHILE)) {
     }
   });
 }
+
+test("an update and a stack deployment finish during a long copy", () => {
+  const cluster = database();
+  cluster.jobFate = () => "hang";
+  const id = cluster.move("data", "b");
+  cluster.reach(id, COPYING);
+  cluster.forceUpdate("db");
+  for (let second = 0; second < 30; second += 1, cluster.nowMs += 1_000) while (cluster.run() || cluster.step());
+  assert.equal(cluster.wanted("db").filter(isPlaceholder).length, 1);
+  assert.ok(isCompleted(cluster.service("db").updateStatus));
+  assert.equal(serviceProgressOf(cluster.view, cluster.service("db")).ready, 1);
+  assert.equal(cluster.moveOf(id).phase, COPYING);
+});
 
 test("a move resolves an update whose new constraint excludes the home", () => {
   const cluster = database();

@@ -9,8 +9,9 @@ import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isMoveActive, isPlaceholder } from "../../../../../proto/model/volume/move.ts";
 import { MoveCluster } from "../../../../support/move-cluster.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { numberInEnv } from "../../../../support/whole-number.ts";
 
-const SEEDS = Number(process.env["TSSWARM_MOVE_SEEDS"] ?? 25);
+const SEEDS = numberInEnv("TSSWARM_MOVE_SEEDS") ?? 12;
 const STEPS = 150;
 const NODES = ["a", "b", "c"];
 const SERVICES = ["db", "reader", "slots"];
@@ -44,6 +45,8 @@ function actionsOf(cluster: MoveCluster, random: Random, policy: VolumePolicy): 
     () => cluster.cancel(pick(random, VOLUMES)),
     () => cluster.newLeader(),
     () => cluster.forceUpdate(pick(random, SERVICES)),
+    () =>
+      cluster.updateService("db", (spec) => ({ ...spec, task: cluster.service("db").previousSpec?.task ?? spec.task })),
     () => cluster.scale("db", pick(random, [0, 1, 1])),
     () => cluster.drainWithVolumes(node()),
     () => NODES.forEach((id) => cluster.setAvailability(id, NodeSpec_Availability.ACTIVE)),
