@@ -85,3 +85,21 @@ test("a move survives a restart of the leader and of both nodes, and its command
   await following;
   assert.deepEqual((await writersOn("w2")).slice(-3), ["w1", "stopped", "w2"]);
 });
+
+test("a volume with a size moves there and back, also if no service uses it", async () => {
+  const run = async (host: string, script: string): Promise<string> => {
+    const ran = await lab.tsswarm(host, ["run", "--rm", "-v", "sized:/data", "tsswarm/demo:1", "sh", "-c", script]);
+    assert.equal(ran.code, 0, ran.stderr);
+    return ran.stdout;
+  };
+  assert.equal((await lab.tsswarm("w1", ["volume", "create", "-o", "size=256M", "sized"])).code, 0);
+  await run("w1", "echo one > /data/log");
+  await eventually(
+    async () => (await lab.tsswarm("m1", ["volume", "move", "--plan", "sized", "w2"])).code === 0 || undefined,
+    () => "w1 reports the volume",
+  );
+  await lab.run("volume", "move", "sized", "w2");
+  await run("w2", "echo two >> /data/log");
+  await lab.run("volume", "move", "sized", "w1");
+  assert.equal(await run("w1", "cat /data/log"), "one\ntwo\n");
+});

@@ -108,13 +108,14 @@ class Progress {
   }
 
   #show(jobs: ReadonlyMap<string, VolumeJob>): void {
-    const { now, stdout } = this.#context;
+    const { stdout } = this.#context;
+    const nowMs = this.#context.now();
     const rank = (move: VolumeMove): number => (isMoveActive(move) ? Number(move.startedAtMs === 0) : 2);
     const all = this.moves();
     const moves = all.length > LINES_MAX ? all.toSorted((a, b) => rank(a) - rank(b)).slice(0, LINES_MAX) : all;
     const state = moves.map((move) => progressLine(move, [])).join();
-    if (stdout.isTTY !== true && state === this.#shown.state && now() - this.#shown.atMs < PLAIN_INTERVAL_MS) return;
-    this.#shown = { state, atMs: now() };
+    if (stdout.isTTY !== true && state === this.#shown.state && nowMs - this.#shown.atMs < PLAIN_INTERVAL_MS) return;
+    this.#shown = { state, atMs: nowMs };
     this.#screen.show(
       moves.map((move) =>
         progressLine(
