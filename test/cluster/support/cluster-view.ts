@@ -2,6 +2,7 @@
 
 import { StoreChange_Action, type ControlService, type StoreChange } from "../../../proto/gen/control.ts";
 import type { VolumeMove } from "../../../proto/gen/volume-moves.ts";
+import type { VolumeCopy } from "../../../proto/gen/volumes.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import {
@@ -23,6 +24,7 @@ export class ClusterView {
   readonly #services = new Map<string, NormalizedService>();
   readonly #tasks = new Map<string, NormalizedTask>();
   readonly #moves = new Map<string, VolumeMove>();
+  readonly #volumes = new Map<string, VolumeCopy>();
 
   /** A service's tasks in creation order. */
   tasks(service: string): readonly NormalizedTask[] {
@@ -61,6 +63,11 @@ export class ClusterView {
     return [...this.#nodes.values()];
   }
 
+  /** The copies of a volume. */
+  volumes(name: string): readonly VolumeCopy[] {
+    return [...this.#volumes.values()].filter((copy) => copy.name === name);
+  }
+
   moves(): readonly VolumeMove[] {
     return [...this.#moves.values()];
   }
@@ -75,6 +82,7 @@ export class ClusterView {
     else if (object?.$case === "service") put(this.#services, normalizeService(object.value));
     else if (object?.$case === "task") put(this.#tasks, normalizeTask(object.value));
     else if (object?.$case === "volumeMove") put(this.#moves, object.value);
+    else if (object?.$case === "volume") put(this.#volumes, object.value);
   }
 
   /** One line per object, for failure messages. */
