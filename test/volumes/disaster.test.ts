@@ -100,10 +100,14 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   await lab.create("local", "--replicas", "0", "tsswarm/demo:1");
   const ledger = new Ledger(lab.lab);
   ledger.start();
-  await eventually(
-    () => (ledger.count >= 100 ? true : undefined),
-    () => "the database acknowledges 100 rows",
-  ).finally(() => ledger.stop());
+  try {
+    await eventually(
+      () => (ledger.count >= 100 ? true : undefined),
+      () => "the database acknowledges 100 rows",
+    );
+  } finally {
+    await ledger.stop();
+  }
 
   assert.match(await follow("Prepare"), /no registry is known to have tsswarm\/demo:1 \(service local\):/);
   await replaceAllHosts();

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -17,7 +18,7 @@ import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { BackupWork, RestoreWork, VolumeJob } from "../../proto/gen/volume-jobs.ts";
 import { createVolume, describeTree, fillWithOddities, openVolumes } from "./support/plain-volumes.ts";
 import { shell, temporaryDir } from "./support/plain-volumes.ts";
-import { PASSPHRASE, type ResticRig, resticRig } from "./support/restic.ts";
+import { PASSPHRASE, type ResticRig, resticRig, writeLock } from "./support/restic.ts";
 
 interface Watch {
   readonly progress?: (progress: JobProgress) => void;
@@ -196,4 +197,28 @@ test("cancelled jobs leave no lock and no complete copy, and can be repeated", a
   assert.equal(await volumes.staging.isComplete("s1"), false);
   await restore({ snapshotId });
   assert.ok(readFileSync(join(await activate(), "file")).equals(bytes));
+});
+
+test("an exclusive lock delays a backup but not a restore", async (t) => {
+  const { backUp, location, plain, restic, restore, volumes } = await open(t);
+  writeFileSync(join(await createVolume(volumes), "file"), "1");
+  const snapshotId = await backUp();
+  const lock = writeLock(location.url, await plain("cat", "masterkey"), Date.now());
+  await restore({ snapshotId });
+  // The backup sleeps between attempts, and the lock must have survived those so far.
+  const clock = { ...systemClock, sleep: (): Promise<void> => rm(lock) };
+  await backUp({}, { restic: new Restic({ ...restic.options, clock }) });
+  assert.ok(!existsSync(lock));
+});
+
+test("a damaged repository fails the restore", async (t) => {
+  const { backUp, location, restore, volumes } = await open(t);
+  writeFileSync(join(await createVolume(volumes), "file"), randomBytes(200_000));
+  const snapshotId = await backUp();
+  const packs = readdirSync(join(location.url, "data"), { recursive: true, encoding: "utf8" });
+  const pack = packs.map((name) => join(location.url, "data", name)).find((path) => statSync(path).size > 200_000);
+  assert.ok(pack !== undefined);
+  writeFileSync(pack, readFileSync(pack).fill(0, 1_000, 1_100));
+  await assert.rejects(restore({ snapshotId }), /restic exited with status 1/);
+  assert.equal(await volumes.staging.isComplete("s1"), false);
 });

@@ -67,7 +67,8 @@ export function resticProgram(
     args: [...(access === "write" ? [] : ["--no-lock"]), ...args],
     env: Object.fromEntries(Object.entries(env).filter(([, value]) => value !== "")),
     network: !isLocal,
-    lowPriority: true,
+    // A user waits for the other calls, and their time limit must hold on a busy node.
+    lowPriority: args[0] === "backup" || args[0] === "prune",
     mounts: [
       { source: host.scratch, target: "/scratch", writable: true },
       ...(access === "extract" ? [] : [{ source: host.cache, target: "/cache", writable: true }]),

@@ -1,7 +1,8 @@
 // The rules around restic that need no program: retention, tags, its confinement, its errors and a backup's manifest.
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -139,8 +140,7 @@ test("scratch directories are removed, and a large cache once no run uses it", a
   mkdirSync(join(dir, "runs/7"), { recursive: true });
   const workspace = new Workspace(dir, 10);
   const index = join(dir, "cache/index");
-  const fill = (bytes: number): Promise<void> =>
-    workspace.use(() => Promise.resolve(writeFileSync(index, Buffer.alloc(bytes))));
+  const fill = (bytes: number): Promise<void> => workspace.use(() => writeFile(index, Buffer.alloc(bytes)));
   await fill(10);
   assert.ok(existsSync(index));
   await workspace.use(async () => {
