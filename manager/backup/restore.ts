@@ -118,7 +118,7 @@ async function beginNewSeries(draft: Store, random: Random): Promise<void> {
 }
 
 /** A volume restore that was in progress must not overwrite data that is now newer than its backup. */
-async function endBackupWork(draft: Store): Promise<void> {
+export async function endBackupWork(draft: Store): Promise<void> {
   const error = "the cluster's state was restored while it was in progress";
   for (const restore of draft.view().volumeRestores.all().filter(isRestoring))
     await draft.update((tx) => endRestore(tx, restore, { error, now: tx.atMs }));

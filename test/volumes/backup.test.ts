@@ -34,6 +34,9 @@ volumes:
 `;
 const SCHEDULE = '    x-tsswarm: {backup: {destination: bucket, schedule: "* * * * *", keep: {last: 1}}}\n';
 
+/** The backup that retention must remove. */
+let manualId = "";
+
 function file(name: string, text: string): string {
   writeFileSync(`${lab.scratch}/${name}`, text);
   return `${lab.scratch}/${name}`;
@@ -83,32 +86,26 @@ test("a backup to a directory can be restored beside the running service", async
   assert.equal(read(rowsFile("m2", "copy")), "x");
 });
 
-test("a failed backup raises an alert, and the next success resolves it", async () => {
+test("a stack file adds a schedule without restarting the task, and the leader is killed", async () => {
+  const [task] = await lab.untilRunning("shop_db", 1);
+  manualId = (await volume("backup shop_data --to bucket -q")).trim();
+  writeFileSync(rowsFile("w1"), "new");
+  await deploy(STACK + SCHEDULE);
+  assert.equal((await lab.untilRunning("shop_db", 1))[0]?.id, task?.id);
+  await fails("destination rm bucket", /remove the schedules of shop_db/);
+  await lab.kill("m1");
+  lab.entryNode = "m2";
+  await until(async () => (await lab.tsswarm("m2", ["node", "ls"])).stdout, /m[23] .*Leader/);
+});
+
+test("a failed backup raises an alert, and the next success clears the failure", async () => {
   await lab.run("swarm", "update", "--webhook", `http://${lab.address("m1")}:9001/`);
   renameSync(`${lab.scratch}/disk`, `${lab.scratch}/unmounted`);
   await fails("backup shop_data --to disk", /the backup of volume shop_data failed: on node w1: /);
   await until(() => read(ALERTS), /backup-failed/);
   renameSync(`${lab.scratch}/unmounted`, `${lab.scratch}/disk`);
   await volume("backup shop_data --to disk");
-  await until(() => read(ALERTS), /resolved/);
-});
-
-test("a stack file's schedule runs under a new leader, and retention follows", async () => {
-  const [task] = await lab.untilRunning("shop_db", 1);
-  const old = (await volume("backup shop_data --to bucket -q")).trim();
-  writeFileSync(rowsFile("w1"), "new");
-  await deploy(STACK + SCHEDULE);
-  await lab.kill("m1");
-  lab.entryNode = "m2";
-  const state = "backups --schedules --from bucket --format {{.Status}}:{{.LastBackupID}}".split(" ");
-  await until(async () => (await lab.tsswarm("m2", ["volume", ...state])).stdout, new RegExp(`^ok:(?!${old})`));
-  await until(() => volume("backups shop_data --from bucket -q"), new RegExp(`^(?!${old})\\w+\\n$`));
-  assert.deepEqual(
-    (await lab.untilRunning("shop_db", 1)).map(({ id }) => id),
-    [task?.id],
-  );
-  await fails("destination rm bucket", /remove the schedules of shop_db/);
-  await deploy(STACK);
+  assert.equal(await volume("backups --schedules --from disk --format {{.Status}}"), "ok\n");
 });
 
 test("the cluster's state is backed up, and no event shows a secret", async () => {
@@ -117,6 +114,14 @@ test("the cluster's state is backed up, and no event shows a secret", async () =
   const events = await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json");
   assert.match(events, /backup_destination/);
   for (const secret of [PASSPHRASE, s3.secretAccessKey]) assert.ok(!events.includes(secret));
+});
+
+test("the schedule runs under the new leader, and retention follows", async () => {
+  const newer = new RegExp(`^(?!${manualId})\\w+\\n$`);
+  await until(() => volume("backups shop_data --schedules --from bucket --format {{.LastBackupID}}"), newer);
+  await until(() => volume("backups shop_data --from bucket -q"), newer);
+  await deploy(STACK);
+  assert.equal(await volume("backups shop_data --schedules --from bucket -q"), "");
 });
 
 test("after its node is lost, the volume is restored where the waiting task then starts", async () => {

@@ -22,7 +22,17 @@ export interface DraftStep {
 /** Objects processed before yielding to the event loop. */
 const BATCH_SIZE = 25;
 /** Tasks and revisions are not copied, because they are numerous and do not affect the plan. */
-const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion", "volume"] as const;
+const COPIED = [
+  "cluster",
+  "node",
+  "network",
+  "service",
+  "secret",
+  "config",
+  "fileVersion",
+  "volume",
+  "backupDestination",
+] as const;
 
 interface DraftOptions {
   /** The actual cluster state. */

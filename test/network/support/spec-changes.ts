@@ -266,6 +266,8 @@ function refusedChanges(): readonly Change[] {
   const changes = [
     ...Object.entries(modes).map(([$case, value]) => ({ path: "mode", value: { $case, value } })),
     ...each("", { name: "shop" }),
+    // A service with two replicas can have no schedule. test/volumes/backup.test.ts changes one that can.
+    { path: "backups.schedules", value: [{ volume: "shared", cron: "@daily" }] },
     ...each("task.reservations.", { memorySwapBytes: -1, memorySwappiness: 1 }),
     // The reservation already has a count.
     ...each("task.reservations.", { "generic.0.names": ["a"] }),

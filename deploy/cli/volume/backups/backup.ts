@@ -67,7 +67,10 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
     } = await control.startBackup(request, { signal: context.signal });
     warnAll(context, warnings);
     if (detach && !started) throw new SwarmError("FailedPrecondition", `a backup of ${subject} is already in progress`);
-    if (detach) return print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+    if (detach) {
+      print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+      return;
+    }
     const ended = await untilEnded(context, state, quiet);
     if (!started) continue;
     if (ended.error !== "")
@@ -75,7 +78,8 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
     const id = shortBackupId(ended.snapshotId);
     const size = printDecimalBytes(ended.sizeBytes);
     print(context, quiet ? id : `Backed up ${subject} (${size}) to ${ended.destinationName} as ${id}.`);
-    return warnAll(context, ended.warnings);
+    warnAll(context, ended.warnings);
+    return;
   }
   throw new SwarmError("FailedPrecondition", `other backups of ${subject} keep starting: try again later`);
 }

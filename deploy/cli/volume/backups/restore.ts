@@ -31,7 +31,8 @@ export async function restore(context: Context, volume: string, options: Restore
   const control = await context.control();
   if (options.cancel === true) {
     await control.cancelVolumeRestore({ ref: target }, { signal });
-    return print(context, `Cancelled the restore of volume ${target}.`);
+    print(context, `Cancelled the restore of volume ${target}.`);
+    return;
   }
   const request = {
     volume,

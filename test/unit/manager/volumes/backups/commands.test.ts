@@ -11,6 +11,7 @@ import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, service } from "../../users/deployer/support/bench.ts";
 
 const daily = (volume: string, destination = "disk"): Pick<ServiceSpec, "backups"> => ({
@@ -162,7 +163,7 @@ test("a deployer backs up, lists and restores only the volumes of their stack", 
   assert.deepEqual(stacks, ["shop", "shop"]);
 });
 
-test("a deployer cannot schedule backups of a volume that they were only granted", async (t) => {
+test("a deployer's stack schedules backups of its own volume, but not of one that was only granted", async (t) => {
   const bench = await Bench.open();
   const [destination] = (await BackupCluster.open(t)).view.backupDestinations.all();
   bench.fake.commit((tx) => tx.backupDestinations.create(destination ?? assert.fail()));
@@ -172,8 +173,10 @@ test("a deployer cannot schedule backups of a volume that they were only granted
     bench.create(service({ mounts }, {}, daily("bank_data"))),
     /scheduling backups of volume bank_data/,
   );
-  await bench.create(service({ mounts }, {}, daily("shop_data")));
-  bench.fake.run();
+  const file = `${web("volumes: [data:/data]")}volumes: {data: {x-tsswarm: {backup: {destination: disk, schedule: "@daily"}}}}`;
+  await assert.rejects(bench.submit(shop(file.replace("disk", "tape")).spec), /destination tape does not exist/);
+  await bench.submit(shop(file).spec);
+  while (bench.fake.run());
   assert.deepEqual(
     bench.fake.view.backupStates.all().map(({ stack }) => stack),
     ["shop"],

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { endBackupWork } from "../../../../../manager/backup/restore.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { RestoreWork } from "../../../../../proto/gen/volume-jobs.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
@@ -113,6 +114,17 @@ test("a failed or cancelled restore changes nothing, and releases the tasks", as
   assert.equal(cluster.first("db").nodeId, "a");
   await cluster.pass(3_600_000);
   assert.equal(cluster.view.volumeRestores.count(), 0);
+});
+
+test("restoring the cluster's state ends the volume restores in it", async (t) => {
+  const cluster = await backedUp(t);
+  await stopDb(cluster);
+  cluster.silent.add("a");
+  await cluster.ok("restore data --overwrite -d");
+  await endBackupWork(cluster.store);
+  cluster.silent.clear();
+  await cluster.pass();
+  assert.deepEqual([cluster.jobs(), cluster.disks.get("a.data")?.epoch], [[], 0]);
 });
 
 test("a restore is not committed over data that appeared meanwhile", async (t) => {
