@@ -177,7 +177,7 @@ test("the home follows an epoch that the state does not know, whichever node rep
 test("the home follows it if the old node is lost, or during a held restore", () => {
   const hold = (cluster: EpochCluster): void =>
     cluster.commit((tx) => {
-      const restore = RestoreHold.create({ unreportedNodeIds: ["c"] });
+      const restore = { ...RestoreHold.create(), unreportedNodeIds: ["c"] };
       for (const each of tx.clusters.all()) tx.clusters.update({ ...each, restore });
     });
   for (const cause of [hold, (cluster: EpochCluster) => cluster.lose("a"), undefined]) {
@@ -226,7 +226,7 @@ test("moves and restores exclude volume use, and a restored state drops them but
   const work = { $case: "restore", value: RestoreWork.create({ overwrite: true }) } as const;
   cluster.commit((tx) => createJob(tx, { id: "job", nodeId: "a", ownerId: "x", volume: "data", work }));
   assert.throws(() => cluster.use("data", "a"), /is being restored/);
-  const move = VolumeMove.create({ id: "move", volumes: ["data"], phase: VolumeMove_Phase.FINISHING });
+  const move = { ...VolumeMove.create(), id: "move", volumes: ["data"], phase: VolumeMove_Phase.FINISHING };
   cluster.commit((tx) => tx.volumeMoves.create(withMeta(move)));
   assert.throws(() => cluster.use("data", "a"), /is being moved/);
   await dropVolumeWork(cluster.store);

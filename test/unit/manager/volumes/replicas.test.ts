@@ -268,7 +268,7 @@ test("in any history, tasks start only on the latest promoted copy, and the repl
 
 test("replicas follow a move to their own node", () => {
   const cluster = running();
-  const move = VolumeMove.create({ id: "move", volumes: ["data"], sourceNodeId: "a", targetNodeId: "b" });
+  const move = { ...VolumeMove.create(), id: "move", volumes: ["data"], sourceNodeId: "a", targetNodeId: "b" };
   const desiredWith = (phase: VolumeMove_Phase): readonly string[] =>
     cluster.commit((tx) => {
       tx.volumeMoves.create(withMeta({ ...move, phase }));
