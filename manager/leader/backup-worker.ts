@@ -1,6 +1,7 @@
 // Does the leader's own work on backup destinations: it backs up the cluster's state, applies retention and prunes.
 // The work to do is in the BackupStates, so a new leader repeats what was interrupted.
 
+import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Group } from "../../proto/base/task-group.ts";
@@ -167,7 +168,8 @@ async function outcomeOf<T>(work: Promise<T>, signal: AbortSignal): Promise<T | 
     return await work;
   } catch (error) {
     signal.throwIfAborted();
-    if (isSwarmError(error)) return error;
-    throw error;
+    if (error instanceof AssertionError) throw error;
+    // A full disk on this manager must not stop it, and then every next leader.
+    return isSwarmError(error) ? error : new SwarmError("Internal", errorText(error), { cause: error });
   }
 }

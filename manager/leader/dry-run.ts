@@ -72,7 +72,8 @@ class Simulation {
     this.#options = options;
     this.#serviceIds = serviceIds;
     this.#now = clock.now();
-    this.#passes = leaderPasses(() => newId(random));
+    // A backup schedule always has a next run, so the simulation would never come to rest.
+    this.#passes = leaderPasses(() => newId(random)).filter(({ name }) => name !== "backups");
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 

@@ -6,7 +6,6 @@ import type { TestContext } from "node:test";
 import { type ControlDeps, createControl } from "../../manager/control/create-control.ts";
 import { BackupWorker } from "../../manager/leader/backup-worker.ts";
 import { deployerControl } from "../../manager/users/deployer/control.ts";
-import type { SwarmError } from "../../proto/base/errors.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
@@ -29,7 +28,7 @@ export class BackupCluster extends EpochCluster {
   /** The repository calls so far, such as "forget data". */
   readonly calls: string[] = [];
   /** The error that each repository method throws. */
-  readonly errors: Map<keyof Repositories, SwarmError> = new Map();
+  readonly errors: Map<keyof Repositories, Error> = new Map();
   readonly #clock = new ManualClock(this.nowMs);
   readonly #random = seededRandom(7);
   #term = new AbortController();
@@ -75,9 +74,10 @@ export class BackupCluster extends EpochCluster {
   async pass(ms = 0): Promise<void> {
     this.nowMs += ms;
     await this.#clock.advance(ms);
-    for (let version = -1; version !== this.view.version; await this.#clock.advance(0)) {
+    for (let version = -1; version !== this.view.version;) {
       version = this.view.version;
       this.settle();
+      await this.#clock.advance(0);
     }
   }
 

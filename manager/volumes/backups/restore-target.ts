@@ -1,6 +1,7 @@
 // Chooses the node that a volume is restored on, and the services whose home it becomes.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
@@ -10,7 +11,7 @@ import { copyId, isHome } from "../copies.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { nodesOf } from "../obstacle.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
-import { activeRestoreOf, isReady } from "./restores.ts";
+import { activeRestoreOf, isLost } from "./restores.ts";
 import { currentCopies } from "./source.ts";
 import { type VolumeOwner, ownersOf } from "./users.ts";
 
@@ -41,16 +42,16 @@ export function restoreTargetOf(tx: ReadTx, request: Request): RestoreTarget {
   const owners = ownersOf(tx, name).filter(({ service }) => !apart.includes(service.spec.name));
   const names = [...chosen.flatMap(({ homeOf }) => homeOf), ...owners.map(({ service }) => service.spec.name)];
   const beside = nodesOfOtherVolumes(tx, name, owners);
-  const [usual = ""] = [...chosen.map(({ nodeId }) => nodeId), ...beside].filter((id) => isReady(tx, id));
+  const [usual = ""] = [...chosen.map(({ nodeId }) => nodeId), ...beside].filter((id) => !isLost(tx, id));
   const node = request.node ?? tx.nodes.get(usual) ?? bestNode(tx, request, owners);
-  const unusable = whyUnusable(tx, node, request);
+  const unusable = whyUnusable(node, request);
   if (unusable !== undefined) throw new SwarmError("FailedPrecondition", `${unusable}, or choose another with --node`);
   const host = nodeName(node);
   const warnings = [
     ...owners
       .filter(({ service }) => !isAvailable(node) || !meetsPlacement(node, service.spec.task.placement))
       .map(({ service }) => `service ${service.spec.name} cannot run on ${host} now, and will wait for its volume`),
-    ...(beside.some((id) => id !== node.id && isReady(tx, id))
+    ...(beside.some((id) => id !== node.id && !isLost(tx, id))
       ? [`the task's other volumes are not on ${host}: move them there with "tsswarm volume move"`]
       : []),
   ];
@@ -80,7 +81,7 @@ function bestNode(tx: ReadTx, request: Request, owners: readonly VolumeOwner[]):
     );
   const drawbacks = (node: NormalizedNode): readonly number[] =>
     [
-      whyUnusable(tx, node, request) !== undefined,
+      whyUnusable(node, request) !== undefined,
       tx.volumes.get(copyId({ name: request.name, nodeId: node.id }))?.hasData === true,
       node.description.diskNearlyFull,
       tx.volumes.byNode(node.id).filter(isHome).length + tx.volumeJobs.byNode(node.id).length,
@@ -96,7 +97,7 @@ function bestNode(tx: ReadTx, request: Request, owners: readonly VolumeOwner[]):
   );
 }
 
-function whyUnusable(tx: ReadTx, node: NormalizedNode, { isSized }: Request): string | undefined {
-  if (!isReady(tx, node.id)) return `node ${nodeName(node)} is not ready: wait for it`;
+function whyUnusable(node: NormalizedNode, { isSized }: Request): string | undefined {
+  if (node.status.state !== NodeStatus_State.READY) return `node ${nodeName(node)} is not ready: wait for it`;
   return whyUnsupported(node, "restic") ?? (isSized ? whyUnsupported(node, "btrfs") : undefined);
 }

@@ -53,14 +53,14 @@ export function whyNotReplaceable(
     return `volume ${volume} on ${hostOf(tx, shared)} is shared storage: restore the backup to another volume with --as`;
   const [task] = [...new Set([nodeId, ...replaced.map((copy) => copy.nodeId)])]
     // The tasks of a node that is down cannot be stopped. With --overwrite, they lose their copy as in a failover.
-    .filter((id) => isReady(tx, id))
+    .filter((id) => !isLost(tx, id))
     .flatMap((id) => liveTasksOn(tx, { name: volume, nodeId: id }));
   if (task !== undefined)
     return `task ${taskName(task)} uses volume ${volume}: stop it with "tsswarm service scale ${task.serviceName}=0", or restore to another volume with --as`;
   const kept = overwrite ? undefined : replaced.find((copy) => mayHaveData(tx, copy));
   if (kept === undefined) return undefined;
   const host = hostOf(tx, kept);
-  return isReady(tx, kept.nodeId)
+  return !isLost(tx, kept.nodeId)
     ? `volume ${volume} has data on ${host}: add --overwrite to replace it, or restore to another volume with --as`
     : `volume ${volume} is on ${host}, which is down and may have newer data than the backup: bring ${host} back, remove it with "tsswarm node rm ${host}" if it is lost, or add --overwrite`;
 }
@@ -69,6 +69,7 @@ function mayHaveData(tx: ReadTx, { hasData, missing, nodeId }: NormalizedVolumeC
   return hasData && !missing && tx.nodes.get(nodeId) !== undefined;
 }
 
-export function isReady(tx: ReadTx, nodeId: string): boolean {
-  return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.READY;
+/** A node that has yet to report to a new leader is not lost. */
+export function isLost(tx: ReadTx, nodeId: string): boolean {
+  return (tx.nodes.get(nodeId)?.status.state ?? NodeStatus_State.DOWN) === NodeStatus_State.DOWN;
 }

@@ -98,6 +98,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   failoverVolume: { name: "data", nodeRef: "", force: false, dryRun: false },
   getFailover: { nodeId: "", names: ["data"] },
   forgetVolume: { name: "data", nodeRef: "", dryRun: false },
+  moveVolume: { name: "data", nodeRef: "node", fromRef: "", dryRun: true },
+  cancelVolumeMove: { name: "data", fromRef: "" },
   addBackupDestination: {
     name: "disk",
     repository: BackupRepository.create({ url: "/backups" }),

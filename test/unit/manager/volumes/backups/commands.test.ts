@@ -89,8 +89,8 @@ test("volume backup succeeds only if the backup exists", async (t) => {
   assert.equal(await cluster.ok("backups data -q"), "00000001\n");
   cluster.broken.set("a", "no space");
   await cluster.fails("backup data", /the backup of volume data failed: on node host-a: no space/);
-  cluster.errors.set("storeState", new SwarmError("Unavailable", "no route"));
-  await cluster.fails("backup --cluster-state", /the backup of the cluster's state failed: no route/);
+  cluster.errors.set("storeState", new Error("ENOSPC"));
+  await cluster.fails("backup --cluster-state", /the backup of the cluster's state failed: ENOSPC/);
   await cluster.fails("backup typo", /no node has volume typo/);
   await cluster.fails("backup data --node b", /that node does not have volume data/);
   await cluster.fails("backup", /specify a volume, or --cluster-state/);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { endBackupWork } from "../../../../../manager/backup/restore.ts";
-import { RestoreHold } from "../../../../../proto/gen/objects.ts";
+import { NodeStatus_State, RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { RestoreWork } from "../../../../../proto/gen/volume-jobs.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
@@ -70,6 +70,13 @@ test("with --overwrite, a home that was down returns with a retired copy", async
   cluster.bringBack("a");
   await cluster.pass();
   assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
+});
+
+test("a home that has yet to report to a new leader is not treated as lost", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.setState("a", NodeStatus_State.UNKNOWN);
+  await cluster.fails("restore data --overwrite", /node host-a is not ready: wait for it/);
+  await cluster.fails("restore data --overwrite --node b", /task db\.1 uses volume data/);
 });
 
 test("a missing directory is restored in place", async (t) => {
