@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync, readdirSync, rmSync, statSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -23,7 +24,7 @@ function quickClock(): Clock & { skip: (ms: number) => void } {
 }
 
 async function until(isMet: () => Promise<boolean> | boolean): Promise<void> {
-  for (const endMs = performance.now() + 45_000; !(await isMet()); ) {
+  for (const endMs = performance.now() + 45_000; !(await isMet());) {
     assert.ok(performance.now() < endMs, `never true: ${isMet.toString()}`);
     await delay(50);
   }
@@ -53,10 +54,19 @@ test("a replica gets everything once, then changes, and nothing while the volume
   assert.ok((disk?.replicatedAtMs ?? 0) >= beforeMs);
   assert.deepEqual([await kinds(replica), replica.volumes.get(NAME).labels], [["received"], { app: "db" }]);
   await assert.rejects(replica.hold(), /only a replica/);
-  replica.powerOff();
-  await replica.restart();
+});
+
+test("a reported replica, a promotion and a kept snapshot survive a power failure", async (t) => {
+  const [home, replica] = await pair(t);
+  await replica.pull(home);
+  await replica.crash();
   await replica.activate(2);
-  assert.equal(replica.read("file"), "two");
+  await replica.crash();
+  assert.equal(sh(`diff -r ${home.data} ${replica.data}`), "");
+  home.write("file", "diverged");
+  await home.retire(2);
+  await home.crash();
+  assert.equal(readFileSync(join((await home.snapshots()).at(-1)?.dir ?? "", "data", "file"), "utf8"), "diverged");
 });
 
 test("a write through an already dirty memory mapping is replicated", async (t) => {
@@ -67,7 +77,8 @@ test("a write through an already dirty memory mapping is replicated", async (t) 
   const writer = spawn("perl", ["-e", script, ...calls]);
   try {
     for (const text of ["aaa", "bbb", "ccc"]) {
-      await new Promise((written) => writer.stdout.once("data", written) && writer.stdin.write(text));
+      writer.stdin.write(text);
+      await once(writer.stdout, "data");
       assert.ok((await replica.pull(home)) > 0);
     }
   } finally {
@@ -265,6 +276,17 @@ test("a volume that is full is replicated, and gets back the space of deleted fi
   await replica.pull(home);
   await replica.activate(2);
   assert.equal(replica.read("file"), "two");
+});
+
+test("a volume that is full can be moved and backed up", async (t) => {
+  const [home, target] = await pair(t);
+  assert.throws(() => home.write("big", Buffer.alloc(130 * MIB, 1)), { code: "ENOSPC" });
+  const { withSnapshot } = await home.volumes.sized();
+  assert.equal(await withSnapshot(NAME, (dir) => Promise.resolve(sh(`cat ${dir}/file`)), signal), "one");
+  await target.copy(home);
+  await target.copy(home, { final: true });
+  await target.activate(2, "move");
+  assert.equal(sh(`diff -r ${home.data} ${target.data}`), "");
 });
 
 test("the job reports failures, recovers, and grows the replica with the home", async (t) => {

@@ -110,5 +110,9 @@ async function allocate(file: string, sizeBytes: number, signal: AbortSignal): P
 
 async function syncFile(file: string): Promise<void> {
   const handle = await open(file, "r");
-  await handle.sync().finally(() => handle.close());
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }

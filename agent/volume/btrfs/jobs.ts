@@ -2,6 +2,7 @@
 
 import { AssertionError, assert } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
@@ -22,7 +23,11 @@ export function copyHandler(sized: SizedVolumes): JobHandler {
     run: async (run) => {
       const { work } = run.job;
       assert(work?.$case === "copy", "the job is a copy");
-      const bytes = await pullCopy(sized, run, work.value);
+      const bytes = await pullCopy(sized, run, work.value).catch((error: unknown) => {
+        if (!isDiskFull(error)) throw error;
+        // The second attempt makes more room.
+        return pullCopy(sized, run, work.value);
+      });
       return { doneBytes: bytes, totalBytes: bytes };
     },
     serve: (job, pipe, signal) => serve(sized, job, pipe, signal),

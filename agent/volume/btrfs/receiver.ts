@@ -24,6 +24,8 @@ export interface ReceiveRequest {
 const MIB = 2 ** 20;
 /** For metadata, which btrfs allocates in large chunks. */
 const SPARE_BYTES = 64 * MIB;
+const SPARE_SHARE = 0.02;
+const FULL_SHARE = 0.8;
 /** Limits the room that a peer can ask for: kept snapshots, the last copy and the new one. */
 const CAPACITIES_MAX = 4;
 const SHRINK_BELOW_SHARE = 0.75;
@@ -41,7 +43,7 @@ export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, s
   const { isIncremental, uuid } = await wire.plan(signal);
   if (uuid === newest) return 0;
   const isSecondCopy = !isIncremental && (snapshots.length > 0 || (await pool.hasLive()));
-  if (isSecondCopy || cramped.has(pool)) await makeRoom(pool, request);
+  await makeRoom(pool, request, isSecondCopy);
   return pool.withTemporary(async (dir) => {
     const onBytes = (doneBytes: number): void =>
       request.progress({ doneBytes, totalBytes: isIncremental ? 0 : Math.max(doneBytes, usedBytes) });
@@ -79,12 +81,18 @@ export async function returnRoom(pool: Pool, capacityBytes: number, signal: Abor
   });
 }
 
-/** The old copy must stay until the new one is complete, so the file may have to outgrow the volume's size. */
-async function makeRoom(pool: Pool, request: ReceiveRequest): Promise<void> {
+/**
+ * Lets the file outgrow the volume's size if needed. The old copy must stay until a second one is complete, and a full
+ * volume may not fit into a file system of the same size, whose chunks are divided differently.
+ */
+async function makeRoom(pool: Pool, request: ReceiveRequest, isSecondCopy: boolean): Promise<void> {
   const { capacityBytes, grow, usedBytes } = request;
-  const lackBytes = usedBytes + SPARE_BYTES - (await spaceOf(pool.dir)).availableBytes;
+  const { availableBytes, totalBytes } = await spaceOf(pool.dir);
+  const isCramped = cramped.has(pool);
+  if (!isSecondCopy && !isCramped && usedBytes < totalBytes * FULL_SHARE) return;
+  const lackBytes = usedBytes * (1 + SPARE_SHARE) + SPARE_BYTES - (isSecondCopy ? availableBytes : totalBytes);
+  const moreBytes = isCramped ? Math.max(lackBytes, capacityBytes / 2) : lackBytes;
   const beforeBytes = await imageBytes(pool.dir);
-  const moreBytes = cramped.has(pool) ? Math.max(lackBytes, capacityBytes / 2) : lackBytes;
   const sizeBytes = Math.min(Math.ceil((beforeBytes + moreBytes) / MIB) * MIB, capacityBytes * CAPACITIES_MAX);
   if (moreBytes > 0 && sizeBytes > beforeBytes) await grow(sizeBytes);
 }

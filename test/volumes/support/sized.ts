@@ -13,7 +13,7 @@ import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
 import { ActivateWork, CopyWork, ReplicateWork, RetireWork } from "../../../proto/gen/volume-jobs.ts";
-import { type TestJobOptions, testJobRun } from "./jobs.ts";
+import { type TestJobOptions, type TestJobRun, testJobRun } from "./jobs.ts";
 
 export const MIB: number = 2 ** 20;
 export const NAME = "data";
@@ -70,6 +70,14 @@ export class SizedNode {
     for (const path of this.mounts()) sh(`umount --lazy ${path}`);
   }
 
+  /** Unlike `powerOff`, this loses whatever the file system has not written to its file. */
+  async crash(): Promise<void> {
+    sh(`cp ${this.image} ${this.image}.crashed`);
+    this.powerOff();
+    sh(`mv ${this.image}.crashed ${this.image}`);
+    await this.restart();
+  }
+
   mounts(): string[] {
     const paths = readFileSync("/proc/self/mountinfo", "utf8")
       .split("\n")
@@ -124,7 +132,7 @@ export class SizedNode {
     const peer = replicateHandler(await home.volumes.sized());
     const run = testJobRun({ volume: NAME, work: { $case: "replicate", value } }, { peer, ...options });
     Object.assign(run.job, { nodeId: this.dir });
-    return pullReplica(await this.volumes.sized(), run, value).finally(run.peerEnded);
+    return withPeer(run, pullReplica(await this.volumes.sized(), run, value));
   }
 
   /** One pass of a move. Returns the size of the stream. */
@@ -133,9 +141,15 @@ export class SizedNode {
     const peer = copyHandler(await home.volumes.sized());
     const run = testJobRun({ volume: NAME, work: { $case: "copy", value } }, { peer });
     Object.assign(run.job, { nodeId: this.dir });
-    const { doneBytes = 0 } = await copyHandler(await this.volumes.sized())
-      .run(run)
-      .finally(run.peerEnded);
+    const { doneBytes = 0 } = await withPeer(run, copyHandler(await this.volumes.sized()).run(run));
     return doneBytes;
+  }
+}
+
+async function withPeer<T>(run: TestJobRun, work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } finally {
+    await run.peerEnded();
   }
 }
