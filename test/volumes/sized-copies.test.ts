@@ -251,11 +251,13 @@ test("the home keeps few snapshots, and drops an absent replica's when space is 
   home.write("new", randomBytes(80 * MIB));
   sh(`sync -f ${home.data}`);
   await until(async () => (await kinds(home)).length === 1);
-  await until(async () => (await spaceOf(home.path)).availableBytes > 100 * MIB);
+  await until(async () => sh(`sync -f ${home.data}`) === "" && (await spaceOf(home.path)).availableBytes > 100 * MIB);
   // Both copies do not fit into the volume's size, so the replica borrows room and returns it.
   home.write("newer", randomBytes(50 * MIB));
   assert.ok((await away.pull(home)) > 130 * MIB);
   assert.ok(statSync(away.image).size > 256 * MIB);
+  // Whether more data would fit again depends on where btrfs has put its chunks.
+  sh(`rm ${home.data}/new ${home.data}/newer`);
   await until(async () => (await away.pull(home)) === 0 && statSync(away.image).size === 256 * MIB);
   await away.activate(2);
   assert.equal(sh(`diff -r ${home.data} ${away.data}`), "");

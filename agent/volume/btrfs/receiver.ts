@@ -32,6 +32,8 @@ const SHRINK_BELOW_SHARE = 0.75;
 
 /** The pools whose last transfer ran out of space. */
 const cramped = new WeakSet<Pool>();
+/** For each pool that is too large: the rounds in which its data has been small enough. */
+const shrinkableRounds = new WeakMap<Pool, number>();
 
 /** Returns the bytes received. Afterwards, the newest snapshot is the source's data as of the request. */
 export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, signal: AbortSignal): Promise<number> {
@@ -74,11 +76,18 @@ export async function dropSuperseded(pool: Pool, signal: AbortSignal): Promise<v
 export async function returnRoom(pool: Pool, capacityBytes: number, signal: AbortSignal): Promise<void> {
   const sizeBytes = Math.max(capacityBytes, RESIZED_BYTES_MIN);
   if ((await imageBytes(pool.dir)) <= sizeBytes || cramped.has(pool)) return;
+  await pool.sync(signal);
   if ((await spaceOf(pool.dir)).usedBytes > sizeBytes * SHRINK_BELOW_SHARE) return;
-  await pool.shrink(sizeBytes, signal).catch((error: unknown) => {
-    // Its chunks do not fit yet. The next round tries again.
+  const round = (shrinkableRounds.get(pool) ?? 0) + 1;
+  shrinkableRounds.set(pool, round);
+  // An attempt moves data, and fails while the chunks do not fit, so the gaps between attempts double.
+  if (!Number.isInteger(Math.log2(round))) return;
+  try {
+    await pool.shrink(sizeBytes, signal);
+    shrinkableRounds.delete(pool);
+  } catch (error) {
     if (!isDiskFull(error)) throw error;
-  });
+  }
 }
 
 /**
