@@ -59,16 +59,27 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
   writeFileSync(`${lab.scratch}/app.yml`, APP_STACK);
   const deployed = await lab.tsswarm("m1", ["stack", "deploy", "-d", "-c", `${lab.scratch}/app.yml`, "app"], { env });
   assert.equal(deployed.code, 0, deployed.stderr);
-  await lab.until((view) => view.wanted("app_web").find(({ status }) => /missing plugin on 2 nodes/.test(status.error)));
+  await lab.until((view) =>
+    view.wanted("app_web").find(({ status }) => /missing plugin on 2 nodes/.test(status.error)),
+  );
   assert.match((await lab.tsswarm("m1", ["why", "app_web"])).stdout, /needs volume plugin rclone/);
 
   await deployPlugin();
   await inWeb("echo hello > /uploads/file");
   const stored = `${lab.scratch}/s3/${s3.bucket}/uploads/file`;
-  await eventually(() => (existsSync(stored) && readFileSync(stored, "utf8") === "hello\n") || undefined, () => "the file is in the bucket");
-  assert.match(await lab.run("volume", "ls", "--cluster", "--format", "{{.Name}} {{.Driver}} {{.Status}}"), /^app_uploads rclone shared$/m);
+  await eventually(
+    () => (existsSync(stored) && readFileSync(stored, "utf8") === "hello\n") || undefined,
+    () => "the file is in the bucket",
+  );
+  assert.match(
+    await lab.run("volume", "ls", "--cluster", "--format", "{{.Name}} {{.Driver}} {{.Status}}"),
+    /^app_uploads rclone shared$/m,
+  );
   assert.match(await onW1("volume", "ls"), /^rclone +app_uploads$/m);
-  assert.equal(await onW1("run", "--rm", "--volume-driver", "rclone", "-v", "app_uploads:/u", "tsswarm/demo:1", "cat", "/u/file"), "hello");
+  assert.equal(
+    await onW1("run", "--rm", "--volume-driver", "rclone", "-v", "app_uploads:/u", "tsswarm/demo:1", "cat", "/u/file"),
+    "hello",
+  );
   assert.match((await lab.tsswarm("m1", ["volume", "move", "app_uploads", "m1"])).stderr, /plugin/);
 
   await lab.kill("w1");
@@ -83,9 +94,15 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
 
   assert.ok(isMounted());
   await lab.remove("app_web");
-  await eventually(() => !isMounted() || undefined, () => "the volume is unmounted");
+  await eventually(
+    () => !isMounted() || undefined,
+    () => "the volume is unmounted",
+  );
   assert.deepEqual(readdirSync(`${W1.stateDir}/volumes/app_uploads/mounts`), []);
   await onW1("volume", "prune", "-af");
-  await eventually(async () => (await lab.tsswarm("w1", ["volume", "rm", "app_uploads"])).code === 0 || undefined, () => "the volume can be removed");
+  await eventually(
+    async () => (await lab.tsswarm("w1", ["volume", "rm", "app_uploads"])).code === 0 || undefined,
+    () => "the volume can be removed",
+  );
   assert.equal(await onW1("volume", "ls", "-q"), "");
 });

@@ -129,3 +129,15 @@ test("an admin can give driver options to a volume that a deployer declared", as
   await bench.deploy(stack(text("{ driver_opts: { type: tmpfs, device: tmpfs } }")));
   assert.equal(bound(), undefined);
 });
+
+test("a deployer can neither name a volume plugin nor take over the volume that an admin gave to one", async () => {
+  const bench = await Bench.open();
+  const text = (volume: string): string => `${web("volumes: [data:/data]")}volumes: { data: ${volume} }`;
+  const bound = (): unknown => bench.service("shop_web").spec.task.container.mounts[0]?.volumeStack;
+  await assertDenied(bench.submit(stack(text("{ driver: rclone }"))), /volume driver rclone/);
+  await bench.submit(stack(text("{}")));
+  bench.finish();
+  await bench.deploy(stack(text("{ driver: rclone }")));
+  assert.equal(bound(), undefined);
+  await assertDenied(bench.submit(stack(text("{}"))), /volume driver rclone/);
+});
