@@ -87,7 +87,10 @@ export class LocalCopies implements VolumeCopies {
 
   async checkReplaceable(name: string, by: Pick<ActivateWork, "lineage" | "overwrite">): Promise<void> {
     const volume = this.#catalog.get(name);
-    if (volume === undefined) return this.#catalog.checkRoom();
+    if (volume === undefined) {
+      this.#catalog.checkRoom();
+      return;
+    }
     const { record } = volume;
     checkCopyable(record);
     if (by.overwrite || isSupersededIn(record, by.lineage)) return;

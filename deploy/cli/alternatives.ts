@@ -5,6 +5,7 @@ const BUILD = "`tsswarm build` takes the flags of `docker buildx build`, and `ts
 
 /** Keyed by the Docker command. */
 export const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
+  ["plugin", "Managed plugins are not supported. To run a volume plugin, see docs/guide/volume-plugins.md"],
   ["buildx", BUILD],
   ["compose", STACK],
 ]);

@@ -118,7 +118,8 @@ export class PluginBackend implements VolumeBackend {
     };
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       try {
-        return await this.#lock.run(file, attempt).finally(onAttempt);
+        await this.#lock.run(file, attempt).finally(onAttempt);
+        return;
       } catch (error) {
         const fields = { volume: volume.record.name, error: errorText(error) };
         if (isFirst) logger.warn("failed to unmount a plugin's volume; retrying", fields);
