@@ -14,13 +14,13 @@ interface Body {
 
 export class MockPlugin {
   /** The options, by volume name. */
-  readonly volumes = new Map<string, unknown>();
+  readonly volumes: Map<string, unknown> = new Map();
   /** "NAME ID" */
-  readonly mounts = new Set<string>();
+  readonly mounts: Set<string> = new Set();
   /** Methods without their prefix. */
   readonly calls: string[] = [];
   /** Replaces a method. One that does not end the response hangs. */
-  readonly overrides = new Map<string, (response: ServerResponse) => void>();
+  readonly overrides: Map<string, (response: ServerResponse) => void> = new Map();
   readonly #socket: string;
   readonly #dir: string;
   #server: Server | undefined;
