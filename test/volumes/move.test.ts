@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 
@@ -76,13 +77,14 @@ test("a drain whose move fails leaves the task running, and succeeds when it is 
 test("a move survives a restart of the leader and of both nodes, and its command follows it", async () => {
   await lab.run("node", "update", "--availability", "active", "w2");
   await lab.kill("w2");
-  await lab.run("volume", "move", "--detach", "data", "w2");
+  const following = lab.tsswarm("m1", ["volume", "move", "data", "w2"]);
+  await lab.until((view) => view.wanted("db").find((task) => isPlaceholder(task) && task.nodeId !== ""));
   await lab.kill("m1");
   await lab.kill("w1");
   await lab.start("m1");
-  const following = lab.run("volume", "move", "data", "w2");
   await Promise.all([lab.start("w1"), lab.start("w2")]);
-  await following;
+  const { code, stderr } = await following;
+  assert.equal(code, 0, stderr);
   assert.deepEqual((await writersOn("w2")).slice(-3), ["w1", "stopped", "w2"]);
 });
 

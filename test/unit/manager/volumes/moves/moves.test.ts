@@ -15,7 +15,9 @@ import { LOCAL } from "../../../../support/network-control.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
 
 const DATA = local("data");
-const JOB = { mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } } as const;
+const JOB = {
+  mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1, schedule: undefined } },
+} as const;
 
 function database(policy?: VolumePolicy): MoveCluster {
   const cluster = new MoveCluster(policy);
