@@ -49,6 +49,7 @@ function markedComponents({ cluster: { clock } }: MarkedCluster): object {
       connectionsOf: () => ({ endpoints: [{ networkId: "local0" }] }),
     },
     cdiDevices: () => Promise.resolve([]),
+    volumes: {},
     registries: {
       options: {
         settings: { mirrors: ["https://LEAK_mirror"], insecure: [] },
