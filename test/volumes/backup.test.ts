@@ -121,7 +121,8 @@ test("the schedule runs under the new leader, and retention follows", async () =
   await until(() => volume("backups shop_data --schedules --from bucket --format {{.LastBackupID}}"), newer);
   await until(() => volume("backups shop_data --from bucket -q"), newer);
   await deploy(STACK);
-  assert.equal(await volume("backups shop_data --schedules --from bucket -q"), "");
+  // A backup that is in progress keeps its row.
+  await until(() => volume("backups shop_data --schedules --from bucket --format {{.Schedule}}"), /^(none\n)?$/);
 });
 
 test("after its node is lost, the volume is restored where the waiting task then starts", async () => {
