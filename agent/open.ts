@@ -177,7 +177,13 @@ export async function openAgentComponents(
   const isMember = (): boolean => existsSync(join(stateDir, "node"));
   const logs = ContainerLogs.open({ stateDir, isMember, clock, random, signal, logger: logger.child("logs") });
   const nodeHostname = hostname();
-  const plugins = new VolumePlugins({ dirs: options.pluginDirs, clock, signal, logger: logger.child("volumes") });
+  const plugins = new VolumePlugins({
+    dirs: options.pluginDirs,
+    file: join(stateDir, "plugin-volumes.json"),
+    clock,
+    signal,
+    logger: logger.child("volumes"),
+  });
   const describe = async (): Promise<NodeDescription> =>
     describeNode({
       hostname: nodeHostname,

@@ -46,7 +46,7 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
   const unused = ({ driver, name }: PluginVolume): Volume =>
     Volume.create({ name, driver, scope: plugins?.scopeOf(driver) ?? "" });
   const ownerOfUnused = async (name: string, signal: AbortSignal): Promise<string | undefined> =>
-    volumes.driverOf(name) === undefined ? plugins?.ownerOf(name, signal) : undefined;
+    volumes.optionsOf(name) === undefined ? plugins?.ownerOf(name, signal) : undefined;
   return {
     createVolume: async (request, { signal }) => {
       checkLabels(request.labels);

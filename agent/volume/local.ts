@@ -26,6 +26,7 @@ import {
   anonymousVolumeName,
   checkSameDriver,
   checkStack,
+  mayBeOnPlugin,
 } from "./request.ts";
 import { ReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
@@ -84,6 +85,7 @@ export class LocalVolumes {
   async open(): Promise<void> {
     await this.#catalog.open(() => this.staging.open());
     await this.#users.open();
+    await this.plugins?.open();
   }
 
   /** The backend of volumes with a size, which is loaded on first use. */
@@ -183,10 +185,10 @@ export class LocalVolumes {
     return this.#catalog.get(name)?.record.options;
   }
 
-  /** Returns undefined if the volume does not exist. */
+  /** Returns undefined if the volume does not exist, and no plugin has listed it. */
   driverOf(name: string): string | undefined {
     const record = this.#catalog.get(name)?.record;
-    return record === undefined ? undefined : (record.driver ?? VOLUME_DRIVER);
+    return record === undefined ? this.plugins?.lastOwnerOf(name) : (record.driver ?? VOLUME_DRIVER);
   }
 
   /** The directory that containers mount. Empty for a plugin's volume that has never been mounted. */
@@ -368,9 +370,16 @@ export class LocalVolumes {
       checkDriverOptions(driver, options);
       return this.#catalog.create({ ...fields, driver }, signal);
     }
-    const isOnlyNamed = driver === "" && Object.keys(options).length === 0 && Object.keys(labels).length === 0;
-    const owner = isOnlyNamed ? await this.plugins?.ownerOf(name, signal) : undefined;
+    const owner = mayBeOnPlugin(request) ? await this.#ownerOf(name, signal) : undefined;
     return this.#catalog.create(owner === undefined ? fields : { ...fields, driver: owner }, signal);
+  }
+
+  async #ownerOf(name: string, signal: AbortSignal): Promise<string | undefined> {
+    const owner = await this.plugins?.ownerOf(name, signal);
+    const plugins = this.plugins?.silent().join(", ") ?? "";
+    if (owner === undefined && plugins !== "")
+      this.#options.logger.warn("creating a local volume while plugins do not respond", { volume: name, plugins });
+    return owner;
   }
 
   async #removeVolume(volume: StoredVolume, signal: AbortSignal): Promise<void> {

@@ -57,6 +57,11 @@ export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, 
   );
 }
 
+/** Whether the request leaves the storage open. A stack's own volume without a driver is local. */
+export function mayBeOnPlugin({ driver, labels, options }: VolumeRequest): boolean {
+  return driver === "" && Object.keys(options).length === 0 && !(STACK_LABEL in labels || ANONYMOUS_LABEL in labels);
+}
+
 export function anonymous<T extends VolumeRequest>(request: T, name: string): T {
   return { ...request, name, labels: { ...request.labels, [ANONYMOUS_LABEL]: "" } };
 }

@@ -93,6 +93,7 @@ export class PluginBackend implements VolumeBackend {
         // It may have been removed through another node.
         if (!isSwarmError(error, "FailedPrecondition") || (await this.#isListed(volume, signal))) throw error;
       });
+      await this.#plugins.forget({ name: volume.record.name, driver: volume.record.driver ?? "" });
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       const fix = `to make only this node forget the volume, delete ${volume.path}`;

@@ -8,13 +8,14 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { PLUGIN_GUIDE } from "../../../proto/model/volume/drivers.ts";
 import { VOLUMES_MAX, isVolumeName } from "../../../proto/model/volume/volume.ts";
 import { type PluginCall, type PluginReply, callPlugin, fieldOf } from "./client.ts";
+import { ListedVolumes } from "./listed.ts";
 import { findSockets } from "./sockets.ts";
 
 const PROBE_MS_MAX = 5_000;
-/** How long work that does not depend on a plugin waits for one. */
-const GLANCE_MS_MAX = 2_000;
-/** How long a node waits for a probe before it describes itself. */
-const DESCRIBE_MS_MAX = 500;
+/** How long work that does not depend on a plugin waits for one. A plugin that has missed this is not waited for again. */
+const GLANCE_MS_MAX = 500;
+/** How often a node that describes itself also lists a plugin's volumes. */
+const LIST_PERIOD_MS = 60_000;
 /** As in Docker. */
 const CALL_MS_MAX = 120_000;
 /** How long a plugin that has stopped responding counts as restarting. */
@@ -24,6 +25,8 @@ const HANGS = "the plugin does not respond";
 
 export interface PluginsOptions {
   readonly dirs: readonly string[];
+  /** Stores the names of their volumes. */
+  readonly file: string;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Aborts when the daemon stops. */
@@ -42,20 +45,31 @@ interface Plugin {
   problem?: string | undefined;
   /** Monotonic. */
   respondedMs?: number;
+  listing?: Promise<void> | undefined;
+  /** Monotonic. */
+  listedMs?: number;
+  /** It has missed a glance and has not caught up. */
+  isLate?: boolean;
   scope?: string;
 }
 
 export class VolumePlugins {
   readonly options: PluginsOptions;
   readonly #plugins = new Map<string, Plugin>();
+  readonly #listed: ListedVolumes;
 
   constructor(options: PluginsOptions) {
     this.options = options;
+    this.#listed = new ListedVolumes(options.file, options.logger);
+  }
+
+  open(): Promise<void> {
+    return this.#listed.load();
   }
 
   /** The sorted names of the plugins that respond or are restarting. */
   async drivers(): Promise<readonly string[]> {
-    await this.#refresh(DESCRIBE_MS_MAX);
+    await this.#glance(LIST_PERIOD_MS);
     return [...this.#plugins].flatMap(([name, plugin]) => (this.#isRecent(plugin) ? name : [])).sort();
   }
 
@@ -86,54 +100,83 @@ export class VolumePlugins {
     }
   }
 
-  /** The volumes of the plugins that respond promptly. */
+  /** A plugin that does not respond promptly contributes its last list. */
   async list(signal: AbortSignal): Promise<readonly PluginVolume[]> {
-    const replies = await this.#queryAll({ method: "VolumeDriver.List" }, signal);
-    return replies.flatMap(({ driver, reply }) => {
-      const volumes: readonly unknown[] = Array.isArray(reply["Volumes"]) ? reply["Volumes"] : [];
-      const names = volumes.slice(0, VOLUMES_MAX).map((volume) => fieldOf(volume, "Name"));
-      return names.flatMap((name) => (typeof name === "string" && isVolumeName(name) ? { name, driver } : []));
-    });
+    await abortable(this.#glance(0), signal);
+    return [...this.#plugins.keys()].flatMap((driver) => this.#listed.of(driver).map((name) => ({ name, driver })));
   }
 
-  /** The plugin that has a volume of that name, among those that respond promptly. */
+  /** The plugin whose last list had the name. */
+  lastOwnerOf(name: string): string | undefined {
+    return this.#listed.ownerOf(name);
+  }
+
+  /** The plugin that has a volume of that name. Only a plugin that has listed the name is waited for, and must respond. */
   async ownerOf(name: string, signal: AbortSignal): Promise<string | undefined> {
     if (!isVolumeName(name)) return undefined;
-    const replies = await this.#queryAll({ method: "VolumeDriver.Get", body: { Name: name } }, signal);
-    return replies.find(({ reply }) => fieldOf(reply["Volume"], "Name") === name)?.driver;
+    const driver = this.lastOwnerOf(name);
+    if (driver === undefined) await abortable(this.#glance(0), signal);
+    else await this.#confirm({ name, driver }, signal);
+    return this.lastOwnerOf(name);
   }
 
-  async #queryAll(
-    call: Omit<PluginCall, "driver">,
-    signal: AbortSignal,
-  ): Promise<readonly { readonly driver: string; readonly reply: PluginReply }[]> {
-    await abortable(this.#refresh(GLANCE_MS_MAX), signal);
-    const query = async ([driver, plugin]: readonly [string, Plugin]): Promise<
-      { driver: string; reply: PluginReply }[]
-    > => {
-      try {
-        return [{ driver, reply: await this.#send({ ...call, driver }, { plugin, ms: GLANCE_MS_MAX }, signal) }];
-      } catch (error) {
-        signal.throwIfAborted();
-        // An error response is how a plugin says that it has no such volume.
-        if (!isSwarmError(error, "FailedPrecondition"))
-          this.options.logger.warn("ignoring the volumes of a plugin", { driver, error: errorText(error) });
-        return [];
-      }
-    };
-    return (await Promise.all([...this.#plugins].filter(([name]) => this.responds(name)).map(query))).flat();
+  /** Records that the plugin has removed the volume. */
+  forget({ driver, name }: PluginVolume): Promise<void> {
+    const others = this.#listed.of(driver).filter((each) => each !== name);
+    return this.#listed.set(driver, others);
   }
 
-  /** Probes every plugin, and waits briefly for those that have not already failed by hanging. */
-  async #refresh(waitMs: number): Promise<void> {
-    const probes = [...(await this.#scan())].flatMap(([name, plugin]) => {
-      const probe = this.#probe(name, plugin);
-      return plugin.problem === HANGS ? [] : [probe];
+  /** The plugins that did not respond to the last probe, or are late. */
+  silent(): readonly string[] {
+    return [...this.#plugins].flatMap(([name, { isLate }]) => (isLate === true || !this.responds(name) ? name : []));
+  }
+
+  async #confirm({ driver, name }: PluginVolume, signal: AbortSignal): Promise<void> {
+    const reply = await this.call({ driver, method: "VolumeDriver.List" }, signal).catch((error: unknown) => {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      const fix = `to use an empty local volume instead, run "tsswarm volume create -d local ${name}"`;
+      const message = `volume ${name} belongs to plugin ${driver}: ${error.message}; ${fix}`;
+      throw new SwarmError(error.code, message, { cause: error });
     });
-    if (probes.length === 0) return;
+    await this.#listed.set(driver, namesIn(reply));
+  }
+
+  /** Probes every plugin, renews the lists that have reached `ageMs`, and waits briefly for those that are not late. */
+  async #glance(ageMs: number): Promise<void> {
+    const awaited = new Set<Plugin>();
+    const updates = [...(await this.#scan())].flatMap(([driver, plugin]) => {
+      const update = this.#update(driver, plugin, ageMs);
+      if (plugin.isLate === true) return [];
+      awaited.add(plugin);
+      return [update.then(() => awaited.delete(plugin))];
+    });
+    if (updates.length === 0) return;
     const { promise, resolve } = Promise.withResolvers<undefined>();
-    const cancel = this.options.clock.after(waitMs, () => resolve(undefined));
-    await Promise.race([promise, Promise.all(probes)]).finally(cancel);
+    const cancel = this.options.clock.after(GLANCE_MS_MAX, () => {
+      for (const plugin of awaited) plugin.isLate = true;
+      resolve(undefined);
+    });
+    await Promise.race([promise, Promise.all(updates)]).finally(cancel);
+  }
+
+  /** At most one list is in progress per plugin. Never rejects. */
+  async #update(driver: string, plugin: Plugin, ageMs: number): Promise<void> {
+    const { clock, logger, signal } = this.options;
+    const list = async (): Promise<void> => {
+      const reply = await this.#send({ driver, method: "VolumeDriver.List" }, { plugin, ms: CALL_MS_MAX }, signal);
+      await this.#listed.set(driver, namesIn(reply));
+      plugin.listedMs = clock.monotonicMs();
+      plugin.isLate = false;
+    };
+    await this.#probe(driver, plugin);
+    const isDue = plugin.isLate === true || clock.monotonicMs() - (plugin.listedMs ?? -Infinity) >= ageMs;
+    if (!this.responds(driver) || !isDue) return;
+    plugin.listing ??= list()
+      .catch((error: unknown) => {
+        if (!signal.aborted) logger.warn("failed to list a plugin's volumes", { driver, error: errorText(error) });
+      })
+      .finally(() => (plugin.listing = undefined));
+    await plugin.listing;
   }
 
   async #scan(): Promise<ReadonlyMap<string, Plugin>> {
@@ -187,4 +230,9 @@ export class VolumePlugins {
   #isRecent({ respondedMs = -Infinity }: Plugin): boolean {
     return this.options.clock.monotonicMs() - respondedMs < RESTART_MS_MAX;
   }
+}
+
+function namesIn({ Volumes: volumes }: PluginReply): readonly string[] {
+  const names = Array.isArray(volumes) ? volumes.slice(0, VOLUMES_MAX).map((volume) => fieldOf(volume, "Name")) : [];
+  return names.flatMap((name) => (typeof name === "string" && isVolumeName(name) ? name : []));
 }

@@ -46,7 +46,13 @@ class TestNode {
     const { clock, dir } = this;
     this.stop.abort();
     this.stop = new AbortController();
-    this.plugins = new VolumePlugins({ dirs: [join(dir, "run")], clock, logger, signal: this.stop.signal });
+    this.plugins = new VolumePlugins({
+      dirs: [join(dir, "run")],
+      file: join(dir, "listed.json"),
+      clock,
+      logger,
+      signal: this.stop.signal,
+    });
     this.volumes = new LocalVolumes({
       dir: join(dir, "volumes"),
       clock: systemClock,
@@ -205,8 +211,53 @@ test("a hanging Unmount or List delays an exit or a list only briefly", async (t
   await node.clock.advance(10_000);
   await release.result;
   const list = await node.hanging("List", () => node.listed());
-  await node.clock.advance(2_000);
+  await node.clock.advance(500);
   assert.deepEqual(await list.result, ["mock data"]);
+});
+
+test("a hanging plugin is waited for only once by other volumes, and again after it has recovered", async (t) => {
+  for (const method of ["Activate", "List"]) {
+    const node = await open(t);
+    const first = await node.hanging(method, () => node.hold("c1", { name: "first", driver: "" }));
+    await node.clock.advance(500);
+    await first.result;
+    for (const name of ["second", "third"]) {
+      assert.deepEqual(await node.hold(name, { name, driver: "" }), [join(node.dir, "volumes", name, "_data")]);
+      await node.clock.advance(120_000);
+    }
+    assert.deepEqual(
+      [await node.listed(), node.plugins.silent()],
+      [["local first", "local second", "local third"], ["mock"]],
+    );
+    node.mock.overrides.clear();
+    await node.clock.advance(120_000);
+    while (node.plugins.silent().length > 0) await node.plugins.drivers();
+    node.mock.volumes.set("data", {});
+    assert.deepEqual(await node.hold("c2", { driver: "", labels: { a: "1" } }), [join(node.dir, "store/data")]);
+  }
+});
+
+test("the name of an unavailable plugin's volume never becomes a local volume unasked, also after a restart", async (t) => {
+  const node = await open(t);
+  for (const name of ["data", "gone", "given-up"]) node.mock.volumes.set(name, {});
+  await node.plugins.drivers();
+  node.mock.overrides.set("List", (response) => response.end('{"Err":"no storage"}'));
+  await assert.rejects(node.hold("c1", { driver: "" }), /volume data belongs to plugin mock: .*no storage/);
+  await node.mock.stop();
+  await node.restart();
+  assert.equal(node.volumes.driverOf("data"), "mock");
+  await assert.rejects(
+    node.hold("c1", { driver: "" }),
+    /belongs to plugin mock: .*not available.*create -d local data/,
+  );
+  await node.volumes.create({ ...USE, name: "given-up", driver: "local" }, signal);
+  assert.deepEqual(await node.listed(), ["local given-up"]);
+
+  node.mock.overrides.clear();
+  node.mock.volumes.delete("gone");
+  await node.mock.start();
+  assert.deepEqual(await node.hold("c2", { name: "gone", driver: "" }), [join(node.dir, "volumes/gone/_data")]);
+  assert.deepEqual(await node.hold("c1", { driver: "" }), [join(node.dir, "store/data")]);
 });
 
 test("a restarting plugin stays in the node's drivers and is waited for, but a dead one does not", async (t) => {
