@@ -28,7 +28,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
   ["id", "volume", "nodeId", "peerNodeId", "ownerId"],
   {
     meta,
-    work: (work) => (work?.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work),
+    work: (work) => (work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work),
     status: maskOf<Jobs.VolumeJobStatus>()(["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId"], {
       error: progressText,
       warnings: () => [],
