@@ -152,7 +152,11 @@ test("a slow reader holds the peer back", async (t) => {
   }
   const { connect } = await pair(t, (_job, pipe) => pipeline(Readable.from(chunks()), pipe));
   const pipe = await connect();
-  for (let before = -1; before !== writtenBytes; await settled(300)) before = writtenBytes;
+  let before = -1;
+  while (before !== writtenBytes) {
+    before = writtenBytes;
+    await settled(300);
+  }
   assert.ok(writtenBytes < 16 * MIB, `${writtenBytes} bytes are buffered`);
   let readBytes = 0;
   for await (const { length } of pipe as AsyncIterable<Buffer>) readBytes += length;
