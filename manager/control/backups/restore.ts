@@ -115,7 +115,7 @@ function begin(
     node: nodeRef === "" ? undefined : findNode(tx, nodeRef),
     isSized: sized !== undefined || backup.capacityBytes > 0,
   });
-  backupAccess?.requireRestore(tx, { volume, services, stack: backup.stack });
+  backupAccess?.requireRestore(tx, { volume, services, nodeId: node.id, stack: backup.stack });
   const id = newId(random);
   const { destination: destinationName, id: snapshotId } = backup;
   const where = { nodeId: node.id, hostname: nodeName(node) };

@@ -71,3 +71,18 @@ export function checkedBackups(
   });
   return { ...spec, backups: schedules.length === 0 ? undefined : { schedules } };
 }
+
+/** No alert follows, because a volume without a schedule is never overdue. */
+export function endedBackupWarnings(
+  before: NormalizedServiceSpec | undefined,
+  after: NormalizedServiceSpec,
+): readonly string[] {
+  const subjects = (spec: Pick<NormalizedServiceSpec, "backups">): ReadonlySet<string> =>
+    new Set(backupSchedulesOf(spec).map(({ destination, volume }) => `volume ${volume} to ${destination}`));
+  const kept = subjects(after);
+  return [...subjects(before ?? {})]
+    .filter((subject) => !kept.has(subject))
+    .map(
+      (subject) => `the service no longer schedules backups of ${subject}: check "tsswarm volume backups --schedules"`,
+    );
+}

@@ -5,6 +5,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import type { Replacement } from "../../volumes/backups/restores.ts";
 
 export interface BackupDeps {
   readonly store: Store;
@@ -22,9 +23,9 @@ export interface BackupAccess {
   readonly stacksOf: (view: ReadTx) => (volume: string) => string | undefined;
   /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */
   readonly requireVolume: (view: ReadTx, volume: string) => string;
-  /** Throws PermissionDenied unless the restored volume, and every service that would use it, is of the backup's stack. */
-  readonly requireRestore: (
-    view: ReadTx,
-    restore: { readonly volume: string; readonly services: readonly string[]; readonly stack: string },
-  ) => void;
+  /**
+   * Throws PermissionDenied unless the restored volume, and every service that would use it, is of the backup's stack,
+   * and no data on another node is given up.
+   */
+  readonly requireRestore: (view: ReadTx, restore: Replacement & { readonly stack: string }) => void;
 }

@@ -18,6 +18,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
+import { endedBackupWarnings } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
@@ -100,6 +101,7 @@ export async function updateService(
   const warnings = [
     ...ignored,
     ...endedCanaryWarnings({ before: found, after: service }),
+    ...endedBackupWarnings(found.spec, service.spec),
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
   ];
   return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };

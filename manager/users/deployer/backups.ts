@@ -4,6 +4,7 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { BackupSchedules } from "../../../proto/gen/backup-specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { isGranted } from "../../../proto/model/users/grants.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
@@ -12,6 +13,8 @@ import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { abandonedCopy } from "../../volumes/backups/restores.ts";
+import { hostOf } from "../../volumes/copies.ts";
 import { StackNames, withServiceName } from "./names.ts";
 import type { ServiceScope } from "./rules.ts";
 
@@ -29,7 +32,9 @@ export function checkBackupSchedules({ schedules }: BackupSchedules, { before, r
   for (const schedule of schedules) {
     if (backupSchedulesOf(before ?? {}).some((had) => equalValues(had, schedule))) continue;
     const name = withServiceName({ text: schedule.volume, service: spec.name });
-    if (stackOfName(review.user, review.names, name) === undefined)
+    // The mount of a granted volume names no stack, so the node would not check its label.
+    const isLent = isGranted(review.user, { kind: "volume", value: schedule.volume });
+    if (isLent || stackOfName(review.user, review.names, name) === undefined)
       review.adminOnly(`scheduling backups of volume ${schedule.volume}, which is not a volume of the stack,`);
   }
 }
@@ -51,7 +56,8 @@ function accessOf(user: NormalizedUser): BackupAccess {
       return (volume) => stackOfName(user, names, volume);
     },
     requireVolume,
-    requireRestore: (view, { services, stack, volume }) => {
+    requireRestore: (view, restore) => {
+      const { services, stack, volume } = restore;
       if (requireVolume(view, volume) !== stack)
         throw denied(
           user,
@@ -66,6 +72,13 @@ function accessOf(user: NormalizedUser): BackupAccess {
         throw denied(
           user,
           `may not restore volume ${volume}, which service ${other} uses: that requires the admin role`,
+        );
+      // Only the restore's own node checks the label of the copy that is replaced.
+      const abandoned = abandonedCopy(view, restore);
+      if (abandoned !== undefined)
+        throw denied(
+          user,
+          `may not restore volume ${volume} away from ${hostOf(view, abandoned)}, which has its data: that requires the admin role`,
         );
     },
   };

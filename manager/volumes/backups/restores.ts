@@ -8,9 +8,12 @@ import { taskName } from "../../../proto/model/task/name.ts";
 import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { hostOf } from "../copies.ts";
+import { hostOf, isHome } from "../copies.ts";
 import { removeJobsOf } from "../jobs.ts";
+import { currentCopies } from "./source.ts";
 import { liveTasksOn } from "./users.ts";
+
+export type Replacement = Pick<VolumeRestore, "nodeId" | "services" | "volume">;
 
 export function isRestoring({ phase }: VolumeRestore): boolean {
   return phase < Phase.COMPLETE;
@@ -43,11 +46,10 @@ export function endRestore(
 /** Says why the restored copy must not take the place of the volume's copies. Undefined if it may. */
 export function whyNotReplaceable(
   tx: ReadTx,
-  { nodeId, overwrite, services, volume }: Pick<VolumeRestore, "nodeId" | "overwrite" | "services" | "volume">,
+  restore: Replacement & Pick<VolumeRestore, "overwrite">,
 ): string | undefined {
-  const replaced = tx.volumes
-    .byName(volume)
-    .filter((copy) => copy.nodeId === nodeId || copy.homeOf.some((name) => services.includes(name)));
+  const { nodeId, overwrite, volume } = restore;
+  const replaced = replacedCopies(tx, restore);
   const shared = replaced.find((copy) => copy.shared);
   if (shared !== undefined)
     return `volume ${volume} on ${hostOf(tx, shared)} is shared storage: restore the backup to another volume with --as`;
@@ -63,6 +65,22 @@ export function whyNotReplaceable(
   return !isLost(tx, kept.nodeId)
     ? `volume ${volume} has data on ${host}: add --overwrite to replace it, or restore to another volume with --as`
     : `volume ${volume} is on ${host}, which is down and may have newer data than the backup: bring ${host} back, remove it with "tsswarm node rm ${host}" if it is lost, or add --overwrite`;
+}
+
+/** A copy on another node that may have data, and that the services would no longer use. */
+export function abandonedCopy(tx: ReadTx, restore: Replacement): NormalizedVolumeCopy | undefined {
+  return replacedCopies(tx, restore).find((copy) => copy.nodeId !== restore.nodeId && mayHaveData(tx, copy));
+}
+
+/** The copy on the restore's node, and those that its services use or would start on. */
+function replacedCopies(tx: ReadTx, { nodeId, services, volume }: Replacement): readonly NormalizedVolumeCopy[] {
+  const unclaimed = services.length === 0 ? [] : currentCopies(tx, volume).filter((copy) => !isHome(copy));
+  return tx.volumes
+    .byName(volume)
+    .filter(
+      ({ homeOf, id, nodeId: on }) =>
+        on === nodeId || homeOf.some((name) => services.includes(name)) || unclaimed.some((copy) => copy.id === id),
+    );
 }
 
 function mayHaveData(tx: ReadTx, { hasData, missing, nodeId }: NormalizedVolumeCopy): boolean {

@@ -173,6 +173,11 @@ test("a deployer's stack schedules backups of its own volume, but not of one tha
     bench.create(service({ mounts }, {}, daily("bank_data"))),
     /scheduling backups of volume bank_data/,
   );
+  bench.allow("volume=shop_ledger");
+  await assertDenied(
+    bench.create(service({ mounts: [local("shop_ledger")] }, {}, daily("shop_ledger"))),
+    /scheduling backups of volume shop_ledger/,
+  );
   const file = `${web("volumes: [data:/data]")}volumes: {data: {x-tsswarm: {backup: {destination: disk, schedule: "@daily"}}}}`;
   await assert.rejects(bench.submit(shop(file.replace("disk", "tape")).spec), /destination tape does not exist/);
   await bench.submit(shop(file).spec);
@@ -181,4 +186,40 @@ test("a deployer's stack schedules backups of its own volume, but not of one tha
     bench.fake.view.backupStates.all().map(({ stack }) => stack),
     ["shop"],
   );
+  bench.finish();
+  const { warnings } = await bench.submit(shop(`${web("volumes: [data:/data]")}volumes: {data: {}}`).spec);
+  assert.match(warnings.join(), /no longer schedules backups of volume shop_data to disk/);
+});
+
+test("a deployer's restore does not take the home from a node that may still have the data", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  for (const [name, stack] of [
+    ["shop_web", "shop"],
+    ["shop_db_main", "shop_db"],
+  ] as const)
+    cluster.start(name, [local(`${stack}_data`)], { labels: { [STACK_LABEL]: stack }, constraints: ["node.id==a"] });
+  await cluster.ok("backup shop_data", "shop");
+  cluster.removeService("shop_db_main");
+  cluster.scale("shop_web", 0);
+  await cluster.pass();
+  for (const target of ["shop_db_data", "shop_data"])
+    await cluster.fails(`restore shop_data --as ${target} --overwrite --node b`, /away from host-a/, "shop");
+  assert.deepEqual(cluster.copies("shop_db_data"), ["a: shop_db_main"]);
+  await cluster.ok("restore shop_data --overwrite", "shop");
+  cluster.lose("a");
+  await cluster.fails("restore shop_data --overwrite --node b", /away from host-a/, "shop");
+  cluster.removeNode("a");
+  await cluster.ok("restore shop_data --node b", "shop");
+});
+
+test("an update that ends the backups of a volume says so", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [local("data")], daily("data"));
+  const warningsOf = async (source: string): Promise<readonly string[]> => {
+    const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
+    const spec = specOf("db", [local(source)]);
+    return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings;
+  };
+  assert.deepEqual(await warningsOf("data"), []);
+  assert.match((await warningsOf("data2")).join(), /no longer schedules backups of volume data to disk/);
 });

@@ -52,6 +52,17 @@ test("--as restores beside a running service, but not over another volume", asyn
   assert.equal(cluster.start("reader", [local("old")]).nodeId, "b");
 });
 
+test("data that a service has yet to use is not passed over without --overwrite", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.setDisk("a.seed", {});
+  cluster.createService("app", specOf("app", [local("seed")], { replicas: 0 }));
+  await cluster.pass();
+  await cluster.fails("restore data --as seed --node b", /volume seed has data on host-a: add --overwrite/);
+  cluster.lose("a");
+  await cluster.fails("restore data --as seed", /volume seed is on host-a, which is down/);
+  await cluster.ok("restore data --as seed --overwrite");
+});
+
 test("a home that is down needs a decision, and a removed one does not", async (t) => {
   const cluster = await backedUp(t);
   cluster.lose("a");
