@@ -70,7 +70,20 @@ static bool is_listed(const struct walk *walk, const struct stat *st) {
     return walk->has_reliable_ctime && imaxabs(time(NULL) - st->st_ctim.tv_sec) > GRANULARITY_S;
 }
 
-static void count(struct walk *walk, const struct stat *st) {
+/*
+ * A write sets the ctime when it begins, and holds the inode's lock until it ends. ext4 and btrfs take that lock to seek
+ * data, and XFS to read. At the end of the file, neither needs the disk.
+ */
+static bool await_writes(int dir, const char *name, const struct stat *st) {
+    char byte;
+    if (!S_ISREG(st->st_mode) || st->st_size == 0)
+        return true;
+    cleanup_close int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && (lseek(fd, st->st_size, SEEK_DATA) >= 0 || errno == ENXIO) &&
+           pread(fd, &byte, 1, st->st_size) >= 0;
+}
+
+static void count(struct walk *walk, int dir, const char *name, const struct stat *st) {
     char record[128];
     uint64_t links = S_ISDIR(st->st_mode) || st->st_nlink == 0 ? 1 : st->st_nlink;
     snprintf(record, sizeof record, "%c:%jx:%jx:%jx.%lx:%jx", S_ISDIR(st->st_mode) ? 'd' : 'f', (uintmax_t)st->st_dev,
@@ -81,7 +94,7 @@ static void count(struct walk *walk, const struct stat *st) {
     walk->entries++;
     walk->sparse += S_ISREG(st->st_mode) && st->st_size - st->st_blocks * 512 >= HOLE_BYTES_MIN;
     walk->digest += hash(hash(FNV_BASIS, record), walk->path);
-    if (walk->mode == SCAN && walk->path[0] != '\0' && is_listed(walk, st))
+    if (walk->mode == SCAN && walk->path[0] != '\0' && is_listed(walk, st) && await_writes(dir, name, st))
         printf("%s %s%c", record, walk->path, '\0');
 }
 
@@ -104,7 +117,7 @@ static int visit(const char *name, void *context) {
         return failed(walk, "reading");
     if (!S_ISDIR(st.st_mode) && walk->mode == PRUNE && (level->is_renamed || !has(&walk->unchanged, walk->path)))
         return unlinkat(level->dir, name, 0) < 0 ? failed(walk, "removing") : 0;
-    count(walk, &st);
+    count(walk, level->dir, name, &st);
     if (!S_ISDIR(st.st_mode))
         return 0;
     cleanup_close int dir = openat(level->dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -127,7 +140,7 @@ static int run(struct walk *walk, const char *path, struct error *err) {
         return error_make(err, errno, "reading %s", path);
     walk->err = err;
     walk->has_reliable_ctime = fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC;
-    count(walk, &st);
+    count(walk, dir, ".", &st);
     int result = each_name(dir, visit, &(struct level){.walk = walk, .dir = dir});
     if (result > 0)
         return -1;

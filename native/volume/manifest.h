@@ -13,7 +13,7 @@
 /* measure DIR */
 int manifest_measure(char **args, struct error *err);
 
-/* scan DIR: prints the manifest on stdout. */
+/* scan DIR: prints the manifest on stdout. It waits for writes in progress. */
 int manifest_scan(char **args, struct error *err);
 
 /*

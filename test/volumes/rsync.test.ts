@@ -1,6 +1,8 @@
 // Tests the copy job for plain volumes with the real rsync, between two directories that stand for two nodes.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readdirSync, statSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -135,6 +137,24 @@ test("a write through mmap on tmpfs, which never sets a timestamp, is copied", a
   await copy(nodes, { final: true });
   assert.deepEqual(describeTree(nodes.to), describeTree(nodes.from));
 });
+
+for (const [name, disk] of Object.entries({ ext4: "", btrfs: "btrfs" }))
+  test(`a write that began long before the scan and ends after it is copied, on ${name}`, async (t) => {
+    const nodes = await openNodes(t, { source: disk });
+    const program = join(temporaryDir(t), "held-write");
+    shell(`cc -pthread -o ${program} support/held-write.c`, import.meta.dirname);
+    shell("head -c 1M /dev/urandom > f", nodes.from);
+    const writer = spawn(program, [join(nodes.from, "f")]);
+    const exited = once(writer, "exit");
+    assert.equal(String(await Promise.race([once(writer.stdout, "data"), exited])), "held\n");
+    await letFilesAge();
+    const precopy = copy(nodes);
+    await Promise.race([precopy, systemClock.sleep(4_000, t.signal)]).finally(() => writer.stdin.end());
+    assert.deepEqual(await exited, [0, null]);
+    await precopy;
+    await copy(nodes, { final: true });
+    assert.deepEqual(describeTree(nodes.to), describeTree(nodes.from));
+  });
 
 test("directories that were swapped during a pass and swapped back are copied again", async (t) => {
   const nodes = await openNodes(t);
