@@ -67,7 +67,8 @@ test("a move preserves every kind of file and attribute, and the volume's record
   const { from, source, target } = nodes;
   fillWithOddities(from);
   await letFilesAge();
-  const { reported } = await copy(nodes);
+  const { receivedBytes, reported } = await copy(nodes);
+  assert.ok(receivedBytes() < MIB, "holes are not sent");
   assert.deepEqual(describeTree(nodes.to), describeTree(from));
   assert.ok((reported[0]?.totalBytes ?? 0) > 32 * MIB && reported[0]?.doneBytes === 0);
   assert.equal(reported.at(-1)?.doneBytes, reported.at(-1)?.totalBytes);

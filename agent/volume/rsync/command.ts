@@ -22,10 +22,10 @@ const CLIENT = [
   ...COMMON,
 ];
 /** What rsync 3.2 passes to its server for the options of `startReceiver`. Its errors stay on this node. */
-const SERVER = ["--server", "--sender", "--stderr=all", "-lWHogDtpAXXrze.iLsfxCIvu", ...COMMON];
+const SERVER = ["--server", "--sender", "--stderr=all", "-lWHogDtpAXXre.iLsfxCIvu", ...COMMON];
 /** The "remote shell" connects rsync to descriptor 3. It exits when the other end closes, and rsync waits for that. */
 const RELAY = `sh -c "exec 4<&0; cat <&4 >&3 & exec cat <&3"`;
-/** rsync sends holes as zeros. LZ4 removes them, and is faster than the connection. */
+/** rsync sends holes as zeros. LZ4 removes them. Other volumes are not compressed, which saves CPU time. */
 const ENVIRONMENT = { RSYNC_COMPRESS_LIST: "lz4 none" };
 /** Some files could not be copied, or vanished. */
 const PARTIAL = [23, 24];
@@ -45,15 +45,20 @@ export interface CopyTarget {
   readonly onProgress?: (bytes: number) => void;
 }
 
-/** Talks to a receiver on stdin and stdout. */
-export function startSender(dir: string, signal: AbortSignal): ConfinedProcess {
+/** Talks to a receiver on stdin and stdout. Both must agree on `sparse`. */
+export function startSender(
+  { dir, sparse }: { readonly dir: string; readonly sparse: boolean },
+  signal: AbortSignal,
+): ConfinedProcess {
   const mounts = [{ source: dir, target: "/from" }];
-  return startConfined({ path: rsyncPath(), args: [...SERVER, ".", "/from/"], mounts, env: ENVIRONMENT }, signal);
+  const args = [...SERVER, ...(sparse ? ["-z"] : []), ".", "/from/"];
+  return startConfined({ path: rsyncPath(), args, mounts, env: ENVIRONMENT }, signal);
 }
 
 /** Talks to a sender on `channel`. */
 export function startReceiver(target: CopyTarget, signal: AbortSignal): ConfinedProcess {
-  return startClient({ ...target, args: ["-z", "--blocking-io", "-e", RELAY, "peer:/from/"], mounts: [] }, signal);
+  const args = [...(target.sparse ? ["-z"] : []), "--blocking-io", "-e", RELAY, "peer:/from/"];
+  return startClient({ ...target, args, mounts: [] }, signal);
 }
 
 export function copyLocally(

@@ -49,7 +49,7 @@ async function sendPass({ copies, name, pipe, work }: Sending, signal: AbortSign
   const totals = await scanTree(dir, (manifest) => sendManifest(pipe, manifest), signal);
   await sendMessage(pipe, totals);
   if (!work.final) await syncFileSystem(dir, signal);
-  const rsync = startSender(dir, signal);
+  const rsync = startSender({ dir, sparse: totals.sparseFiles > 0 }, signal);
   pipe.pipe(rsync.stdin);
   rsync.stdout.pipe(pipe, { end: false });
   const sent = new Promise((resolve) => rsync.stdout.once("close", resolve));
