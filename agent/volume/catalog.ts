@@ -4,7 +4,7 @@
 
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { removeTree } from "../../native/index.ts";
+import { removeLargeTree } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
@@ -189,10 +189,15 @@ export class VolumeCatalog {
     this.#clear(rest);
   }
 
+  /** Resolves once the files that were discarded so far have been deleted. */
+  cleared(): Promise<void> {
+    return this.#lock.run(TMP, () => Promise.resolve());
+  }
+
   /** Deletes directories in the background, one at a time, because it can take long. */
   #clear(path: string): void {
     this.#lock
-      .run(TMP, () => removeTree(path))
+      .run(TMP, () => removeLargeTree(path))
       .catch((error: unknown) => {
         this.#options.logger.warn("failed to delete a removed volume's files; will retry at the next daemon start", {
           path,

@@ -1,8 +1,10 @@
 // Removes a directory tree of any depth, including one whose paths exceed PATH_MAX. It runs in small steps on the
 // thread pool, so it does not block the caller.
 
-import { lstat, mkdir, readdir, rename, rm, rmdir, unlink } from "node:fs/promises";
+import { lstat, mkdir, opendir, readdir, rename, rm, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
+
+const UNLINKS_MAX = 16;
 
 /** `path` need not exist. Nothing may write to the tree during removal. Rejects with node:fs errors. */
 export async function removeTree(path: string): Promise<void> {
@@ -12,6 +14,28 @@ export async function removeTree(path: string): Promise<void> {
     if ((error as NodeJS.ErrnoException).code !== "ENAMETOOLONG") throw error;
     await removeFlat(path);
   }
+}
+
+/** The same for a volume's files. Its memory does not depend on their number, whereas node:fs takes all at once. */
+export async function removeLargeTree(path: string): Promise<void> {
+  // Whatever stops this, such as a missing or very deep tree, is for removeTree to handle or report.
+  await lstat(path)
+    .then((stat) => (stat.isDirectory() ? removeInBatches(Buffer.from(path)) : undefined))
+    .catch(() => undefined);
+  await removeTree(path);
+}
+
+/** Names are handled as bytes, because they need not be UTF-8. */
+async function removeInBatches(directory: Buffer): Promise<void> {
+  const files: Buffer[] = [];
+  const flush = (): Promise<unknown> => Promise.allSettled(files.splice(0).map((file) => unlink(file)));
+  for await (const entry of await opendir(directory, { encoding: "latin1" })) {
+    const child = Buffer.concat([directory, Buffer.from(`/${entry.name}`, "latin1")]);
+    if (entry.isDirectory()) await removeInBatches(child).catch(() => undefined);
+    else if (files.push(child) === UNLINKS_MAX) await flush();
+  }
+  await flush();
+  await rmdir(directory);
 }
 
 /** Moves each subdirectory to the top, one level at a time, so that no path is more than two levels deep. */

@@ -13,24 +13,29 @@ export interface Contents {
 
 const BLOCK_BYTES = 512;
 
-/** Nothing may change the directory meanwhile. Names are handled as bytes, because they need not be UTF-8. */
+/**
+ * Nothing may change the directory meanwhile, and it must contain every name of its files. Names are handled as bytes,
+ * because they need not be UTF-8.
+ */
 export async function countContents(root: string, signal: AbortSignal): Promise<Contents> {
-  const total = { entries: 0, sizeBytes: 0, allocatedBytes: 0 };
-  const linked = new Set<bigint>();
-  const dirs = [Buffer.from(root).toString("latin1")];
-  for (let dir = dirs.pop(); dir !== undefined; dir = dirs.pop()) {
-    for await (const { name } of await opendir(Buffer.from(dir, "latin1"), { encoding: "latin1" })) {
+  let entries = 0;
+  // Totals by number of links, so that memory does not grow with the number of files.
+  const byLinks = new Map<bigint, { size: bigint; blocks: bigint }>();
+  const visit = async (dir: Buffer): Promise<void> => {
+    for await (const { name } of await opendir(dir, { encoding: "latin1" })) {
       signal.throwIfAborted();
-      const path = `${dir}/${name}`;
-      const stat = await lstat(Buffer.from(path, "latin1"), { bigint: true });
+      const path = Buffer.concat([dir, Buffer.from(`/${name}`, "latin1")]);
+      const stat = await lstat(path, { bigint: true });
       if (stat.isSocket()) continue;
-      total.entries += 1;
-      if (stat.isDirectory()) dirs.push(path);
-      if (!stat.isFile() || linked.has(stat.ino)) continue;
-      if (stat.nlink > 1n) linked.add(stat.ino);
-      total.sizeBytes += Number(stat.size);
-      total.allocatedBytes += Number(stat.blocks) * BLOCK_BYTES;
+      entries += 1;
+      if (stat.isDirectory()) await visit(path);
+      if (!stat.isFile()) continue;
+      const { blocks = 0n, size = 0n } = byLinks.get(stat.nlink) ?? {};
+      byLinks.set(stat.nlink, { size: size + stat.size, blocks: blocks + stat.blocks });
     }
-  }
-  return total;
+  };
+  await visit(Buffer.from(root));
+  const total = (of: "blocks" | "size"): number =>
+    byLinks.entries().reduce((sum, [links, sums]) => sum + Number(sums[of] / links), 0);
+  return { entries, sizeBytes: total("size"), allocatedBytes: total("blocks") * BLOCK_BYTES };
 }

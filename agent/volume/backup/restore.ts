@@ -2,7 +2,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { removeTree, syncFileSystem } from "../../../native/index.ts";
+import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
@@ -70,7 +70,7 @@ export function restoreHandler(deps: RestoreDeps): JobHandler {
 
 /** Removes what an interrupted attempt left. */
 async function emptied(dir: string): Promise<string> {
-  await removeTree(dir);
+  await removeLargeTree(dir);
   await mkdir(dir);
   return dir;
 }

@@ -3,7 +3,7 @@
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
-import { removeTree } from "../../../native/index.ts";
+import { removeLargeTree } from "../../../native/index.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { run } from "./commands.ts";
@@ -79,5 +79,5 @@ export async function deleteSubvolume(dir: string, signal: AbortSignal): Promise
       // Such a subvolume is deleted file by file.
       await setReadOnly(dir, false, signal);
     });
-  await removeTree(dir);
+  await removeLargeTree(dir);
 }

@@ -2,7 +2,13 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { type ConfinedExit, type TreeTotals, removeTree, scanTree, syncFileSystem } from "../../../native/index.ts";
+import {
+  type ConfinedExit,
+  type TreeTotals,
+  removeLargeTree,
+  scanTree,
+  syncFileSystem,
+} from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -51,9 +57,7 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
       });
       return await read(mirror.data);
     } finally {
-      // removeTree deletes whatever this leaves, but needs memory for every file.
-      await mirror.clear(new AbortController().signal).catch(() => undefined);
-      await removeTree(path);
+      await removeLargeTree(path);
     }
   };
 }
