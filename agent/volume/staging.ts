@@ -101,7 +101,9 @@ export class StagedCopies implements VolumeStaging {
   }
 
   async checkSpace(needBytes: number, what: string): Promise<void> {
-    checkSpace(await statfs(dirname(this.#dir)), { needBytes, what });
+    const check = async (): Promise<void> => checkSpace(await statfs(dirname(this.#dir)), { needBytes, what });
+    // A job that is repeated after a crash may need the space of its first attempt, which is still being deleted.
+    await check().catch(() => this.#catalog.cleared().then(check));
   }
 
   temporary(): string {
