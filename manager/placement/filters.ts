@@ -162,10 +162,15 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
 function btrfs({ spec }: NormalizedTask): Filter | undefined {
   const sized = spec.container.mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   if (sized === undefined) return undefined;
+  const rejection = (node: NormalizedNode): Rejection =>
+    levelOfVersion(node.description.engineVersion) < VOLUME_SUPPORT.level &&
+    node.description.volumeSupport === undefined
+      ? rejectedByLevel(node, VOLUME_SUPPORT.level)
+      : rejectedByBtrfs(node, sized.source || sized.target);
   return {
     accepts: ({ node }) => hasBtrfs(node),
     reason: (count) => `no btrfs for a volume with a size on ${nodes(count)}`,
-    refusals: ({ node }) => (hasBtrfs(node) ? [] : [rejectedByBtrfs(node, sized.source || sized.target)]),
+    refusals: ({ node }) => (hasBtrfs(node) ? [] : [rejection(node)]),
   };
 }
 
