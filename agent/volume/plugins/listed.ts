@@ -40,7 +40,8 @@ export class ListedVolumes {
   /** Never rejects. */
   async set(driver: string, names: readonly string[]): Promise<void> {
     const listed = new Set(names);
-    if (listed.symmetricDifference(this.#names.get(driver) ?? new Set()).size === 0) return;
+    const before = this.of(driver);
+    if (before.length === listed.size && before.every((name) => listed.has(name))) return;
     if (listed.size === 0) this.#names.delete(driver);
     else this.#names.set(driver, listed);
     const write = (): Promise<void> => {

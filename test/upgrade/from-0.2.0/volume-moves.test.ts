@@ -1,7 +1,7 @@
 // Moves, backups, volumes with a size and plugins during an upgrade from 0.2.0, and a downgrade after a move.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../../cluster/support/network-probes.ts";
@@ -15,6 +15,7 @@ const QUICK = ["-d", "--stop-signal", "SIGKILL", "--restart-delay", "100ms"];
 const PASSPHRASE = `${lab.scratch}/passphrase`;
 const DESTINATION = ["volume", "destination", "add", "safe", `${lab.scratch}/safe`, "--passphrase-file", PASSPHRASE];
 const SIZED = service("sized", "w2", "src=sized,dst=/data,volume-opt=size=128M");
+mkdirSync(`${lab.scratch}/safe`);
 writeFileSync(PASSPHRASE, "a passphrase for the test");
 
 /** Its task appends its node's name to /data/log. */
@@ -59,7 +60,7 @@ test("an older leader refuses moves, destinations and sizes", async () => {
   await refused(["volume", "move", "data", "w2"], /upgrade/);
   await refused(["node", "drain", "--move-volumes", "w1"], /upgrade/);
   await refused(DESTINATION, /upgrade/);
-  await refused(SIZED, /volume quotas are not supported/);
+  await refused(SIZED, /volumes have no quota/);
 });
 
 test("a plugin that a node reported before the cluster stored any new data gets tasks", async () => {
@@ -87,7 +88,7 @@ test("nothing moves to or from an older worker, and it gets no volume with a siz
 
 test("after the upgrade, the volume that 0.2.0 created is backed up and moved, and the size works", async () => {
   await mixed.upgrade("w2");
-  await lab.untilRunning("sized", 1);
+  await untilPrints(["service", "ps", "--no-trunc", "sized"], /Running +Running/);
   await current("m1", "volume", "backup", "data");
   await current("m1", "volume", "move", "data", "w1");
   await eventually(
