@@ -20,6 +20,8 @@ export function* listBackupStates(view: ReadTx, request: ListBackupsRequest): Ge
   const all = (volume === undefined ? view.backupStates.all() : view.backupStates.byVolume(volume))
     .filter(({ destinationName }) => destination === "" || destinationName === destination)
     .sort((a, b) => a.volume.localeCompare(b.volume) || a.destinationName.localeCompare(b.destinationName));
+  // A schedule can name a destination that does not exist.
+  if (destination !== "" && all.length === 0) findDestinations(view, destination);
   for (const states of paginate(all, BackupState)) yield { states };
 }
 

@@ -91,6 +91,7 @@ test("volume backup succeeds only if the backup exists", async (t) => {
   await cluster.fails("backup data", /the backup of volume data failed: on node host-a: no space/);
   cluster.errors.set("storeState", new Error("ENOSPC"));
   await cluster.fails("backup --cluster-state", /the backup of the cluster's state failed: ENOSPC/);
+  await cluster.fails("backups --schedules --from tape", /backup destination tape does not exist/);
   await cluster.fails("backup typo", /no node has volume typo/);
   await cluster.fails("backup data --node b", /that node does not have volume data/);
   await cluster.fails("backup", /specify a volume, or --cluster-state/);
