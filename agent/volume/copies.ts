@@ -4,7 +4,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
-import { checkMountable, isActivated, isSupersededIn } from "./copy-rules.ts";
+import { checkMountable, isActivated, isSpare, isSupersededIn } from "./copy-rules.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
 import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
@@ -85,6 +85,15 @@ export class LocalCopies implements VolumeCopies {
     return this.#catalog.withLock(name, seal, signal);
   }
 
+  /** The volume's lock must be held. */
+  async checkNothingKept(volume: StoredVolume, signal: AbortSignal): Promise<void> {
+    const { name } = volume.record;
+    if ((await (await this.#catalog.backends.of(volume.record)).hasKept?.(volume, signal)) !== true) return;
+    throw failed(
+      `the node's volume ${name} has a kept snapshot with changes that no other copy has; see "tsswarm volume snapshots ${name}" there`,
+    );
+  }
+
   async checkReplaceable(name: string, by: Pick<ActivateWork, "lineage" | "overwrite">): Promise<void> {
     const volume = this.#catalog.get(name);
     if (volume === undefined) {
@@ -111,7 +120,7 @@ export class LocalCopies implements VolumeCopies {
       if (work.stagedId === "") await this.#activateExisting(name, copy, signal);
       else
         await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
-          staged.inPlace ? this.#activateExisting(name, copy, signal) : this.#install(staged, { copy, work }, signal),
+          staged.inPlace ? this.#activateInPlace(name, copy, signal) : this.#install(staged, { copy, work }, signal),
         );
       const volume = this.find(name);
       await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
@@ -154,6 +163,15 @@ export class LocalCopies implements VolumeCopies {
     await this.#catalog.save({ ...volume.record, copy });
   }
 
+  async #activateInPlace(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
+    const record = this.#catalog.get(name)?.record;
+    if (record !== undefined && !isSpare(record))
+      throw failed(
+        `the replica that received volume ${name} was removed from this node; choose another copy with "tsswarm volume use"`,
+      );
+    await this.#activateExisting(name, copy, signal);
+  }
+
   async #install(
     staged: CompleteCopy,
     { copy, work }: { readonly copy: CopyState; readonly work: ActivateWork },
@@ -165,6 +183,7 @@ export class LocalCopies implements VolumeCopies {
     if (existing !== undefined) this.checkUnpinned({ name, verb: "replace" });
     if (existing !== undefined) this.#checkIdle({ name, verb: "replace" });
     await this.checkReplaceable(name, work);
+    if (existing !== undefined && !work.overwrite) await this.checkNothingKept(existing, signal);
     const backend = await backends.of(staged.record);
     await backend.activate?.(staged, signal);
     await backend.detach(staged, signal);

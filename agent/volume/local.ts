@@ -169,12 +169,13 @@ export class LocalVolumes {
           const current = this.#catalog.find(volume.name);
           // A copy that a job has activated or replaced since it was chosen may be needed again.
           if (current.record.copy !== volume.copy) throw new SwarmError("FailedPrecondition", "the volume has changed");
+          await this.copies.checkNothingKept(current, signal);
           await this.#removeVolume(current, signal);
         };
         await this.#withLock(volume.name, remove, signal);
         yield { name: volume.name, sizeBytes };
       } catch (error) {
-        // In the meantime it was removed or came into use.
+        // It has kept snapshots, or in the meantime it was removed or came into use.
         if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
       }
     }

@@ -72,6 +72,8 @@ export interface VolumeBackend {
   readonly activate?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
   /** The record says "retired", and no container is running on the copy. */
   readonly retire?: (volume: StoredVolume, signal: AbortSignal) => Promise<void>;
+  /** Whether it holds diverged data besides its contents, which only a user may delete. */
+  readonly hasKept?: (volume: StoredVolume, signal: AbortSignal) => Promise<boolean>;
   /** The space that removing the volume frees. */
   readonly sizeBytes: (volume: StoredVolume, signal: AbortSignal) => Promise<number>;
   /** Called every few seconds until it is true. */

@@ -94,3 +94,15 @@ test("a returning home starts no container on its outdated copy, and keeps it as
   assert.equal(existsSync(`${VOLUMES}/data/_data/log`), false);
   await untilOutput("m1", ["volume", "ls", "--cluster"], /m1 .* replica/);
 });
+
+test("the files of a replica can be copied into a new volume after its node has left", async () => {
+  await onW1("run", "--rm", "-v", "data:/data", IMAGE, "sh", "-c", "echo saved > /data/file");
+  await lab.run("volume", "move", "data", "m1");
+  await untilOutput("w1", ["volume", "snapshots", "data"], /PATH\n.*received.*\n$/);
+  await onW1("swarm", "leave");
+  assert.match((await lab.tsswarm("w1", ["run", "--rm", "-v", "data:/data", IMAGE, "true"])).stderr, /only a replica/);
+  const path = await onW1("volume", "snapshots", "data", "--format", "{{.Path}}");
+  await onW1("volume", "create", "rescued");
+  sh(`cp -a ${path}/. ${VOLUMES}/rescued/_data`);
+  assert.equal(await onW1("run", "--rm", "-v", "rescued:/data", IMAGE, "cat", "/data/file"), "saved");
+});

@@ -5,12 +5,23 @@ import { mkdir, open, stat, statfs, truncate, writeFile } from "node:fs/promises
 import { basename, dirname, join } from "node:path";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { checkSpace } from "../space.ts";
 import { run } from "./commands.ts";
 
 /** In the volume's directory. */
 export const IMAGE = "btrfs.img";
 /** The kernel refuses to resize a file system to less. */
 export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
+
+/** Held from the check for free space until the space is taken. */
+const allocating = new Semaphore(1);
+
+interface Allocation {
+  /** The volume's, for errors. */
+  readonly name: string;
+  readonly sizeBytes: number;
+}
 
 export interface Space {
   readonly totalBytes: number;
@@ -24,9 +35,9 @@ export function poolOf(dir: string): string {
 }
 
 /** Creates an empty file system with a UUID of its own. The file is synced, but not its directory. */
-export async function createImage(file: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+export async function createImage(file: string, wanted: Allocation, signal: AbortSignal): Promise<void> {
   await writeFile(file, "", { mode: 0o600 });
-  await allocate(file, sizeBytes, signal);
+  await allocate(file, wanted, signal);
   // Without --nodiscard, mkfs frees the blocks that were just allocated.
   await run(["mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", file], signal);
   await syncFile(file);
@@ -54,12 +65,12 @@ export async function attachImage(dir: string, signal: AbortSignal): Promise<str
 }
 
 /** Grows a mounted file system. Repeating it completes an interrupted call. */
-export async function growImage(dir: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
+export async function growImage(dir: string, { name, sizeBytes }: Allocation, signal: AbortSignal): Promise<void> {
   const file = join(dir, IMAGE);
   const device = await attachImage(dir, signal);
   const before = await imageBytes(dir);
   try {
-    await allocate(file, Math.max(before, sizeBytes, RESIZED_BYTES_MIN), signal);
+    await allocate(file, { name, sizeBytes: Math.max(before, sizeBytes, RESIZED_BYTES_MIN) }, signal);
   } catch (error) {
     await truncate(file, before);
     throw error;
@@ -104,8 +115,13 @@ export async function isMountPoint(path: string): Promise<boolean> {
   }
 }
 
-async function allocate(file: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
-  await run(["fallocate", "--length", String(sizeBytes), file], signal);
+/** Throws ResourceExhausted if that would leave the host's disk nearly full. */
+function allocate(file: string, { name, sizeBytes }: Allocation, signal: AbortSignal): Promise<void> {
+  return allocating.run(async () => {
+    const needBytes = sizeBytes - (await stat(file)).blocks * 512;
+    if (needBytes > 0) checkSpace(await statfs(file), { needBytes, what: `volume ${name}` });
+    await run(["fallocate", "--length", String(sizeBytes), file], signal);
+  }, signal);
 }
 
 async function syncFile(file: string): Promise<void> {

@@ -60,8 +60,7 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
         const options = { ...record.options, size: sizeOption(work.value.capacityBytes) };
         const { capacityBytes } = optionsOf({ options });
         if (capacityBytes <= optionsOf(record).capacityBytes) return;
-        await sized.pool(volume, signal);
-        await sized.grow(volume, capacityBytes, signal);
+        await (await sized.pool(volume, signal)).grow(capacityBytes, signal);
         await save({ ...record, options });
       };
       await copies.locked(name, resize, signal);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { VolumeTool } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -41,12 +41,16 @@ export class Pool {
   readonly receiving: Semaphore = new Semaphore(1);
   /** The volume's size. The file can be larger. */
   capacityBytes = 0;
+  readonly #name: string;
   readonly #deps: PoolDeps;
   readonly #resizing = new Semaphore(1);
   readonly #work = new Map<AbortController, Promise<unknown>>();
   #device: string | undefined;
+  /** The size that was last asked for, which includes room that a replica has borrowed, but no reserve. */
+  #wantedBytes = 0;
 
-  constructor(dir: string, deps: PoolDeps) {
+  constructor(dir: string, name: string, deps: PoolDeps) {
+    this.#name = name;
     this.dir = dir;
     this.root = poolOf(dir);
     this.live = join(this.root, LIVE);
@@ -121,18 +125,24 @@ export class Pool {
     } catch (error) {
       const stepBytes = Math.max(RESERVE_STEP_BYTES, Math.floor(this.capacityBytes / 100));
       const sizeBytes = (await imageBytes(this.dir)) + stepBytes;
-      if (!isDiskFull(error) || sizeBytes > this.capacityBytes + stepBytes * RESERVE_STEPS_MAX) throw error;
-      await this.grow(sizeBytes, signal);
+      const limitBytes = Math.max(this.capacityBytes, this.#wantedBytes) + stepBytes * RESERVE_STEPS_MAX;
+      if (!isDiskFull(error) || sizeBytes > limitBytes) throw error;
+      await this.#grow(sizeBytes, signal).catch((refusal: unknown) => {
+        // Callers react to a full volume by deleting snapshots.
+        throw isSwarmError(refusal, "ResourceExhausted") ? error : refusal;
+      });
       return action();
     }
   }
 
-  grow(sizeBytes: number, signal: AbortSignal): Promise<void> {
-    return this.#resizing.run(() => growImage(this.dir, sizeBytes, signal), signal);
+  async grow(sizeBytes: number, signal: AbortSignal): Promise<void> {
+    await this.#grow(sizeBytes, signal);
+    this.#wantedBytes = sizeBytes;
   }
 
-  shrink(sizeBytes: number, signal: AbortSignal): Promise<void> {
-    return this.#resizing.run(() => shrinkImage(this.dir, sizeBytes, signal), signal);
+  async shrink(sizeBytes: number, signal: AbortSignal): Promise<void> {
+    await this.#resizing.run(() => shrinkImage(this.dir, sizeBytes, signal), signal);
+    this.#wantedBytes = sizeBytes;
   }
 
   snapshots(): Promise<readonly Snapshot[]> {
@@ -164,6 +174,10 @@ export class Pool {
 
   sync(signal: AbortSignal): Promise<void> {
     return syncPool(this.dir, signal);
+  }
+
+  #grow(sizeBytes: number, signal: AbortSignal): Promise<void> {
+    return this.#resizing.run(() => growImage(this.dir, { name: this.#name, sizeBytes }, signal), signal);
   }
 
   #temporary(): string {

@@ -109,13 +109,12 @@ async function receiveInto(
   signal: AbortSignal,
 ): Promise<{ readonly bytes: number; readonly requestedAtMs: number }> {
   const { capacityBytes } = optionsOf(hello);
-  const grow = (sizeBytes: number): Promise<void> => sized.grow(volume, sizeBytes, signal);
   if (hello.isReplicated) await sized.markReplicated(volume);
   // The record changes last, so an interrupted growth is repeated.
   if (Math.min(optionsOf(volume.record).capacityBytes, await imageBytes(pool.dir)) < capacityBytes)
-    await grow(capacityBytes);
+    await pool.grow(capacityBytes, signal);
   const requestedAtMs = sized.deps.clock.now();
-  const request = { epoch, requestedAtMs, capacityBytes, usedBytes: hello.usedBytes, grow, progress: run.progress };
+  const request = { epoch, requestedAtMs, capacityBytes, usedBytes: hello.usedBytes, progress: run.progress };
   return { bytes: await receive(pool, wire, request, signal), requestedAtMs };
 }
 

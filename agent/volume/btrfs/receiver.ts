@@ -17,7 +17,6 @@ export interface ReceiveRequest {
   readonly capacityBytes: number;
   /** What the source's file system uses. */
   readonly usedBytes: number;
-  readonly grow: (sizeBytes: number) => Promise<void>;
   readonly progress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
 }
 
@@ -45,21 +44,22 @@ export async function receive(pool: Pool, wire: Wire, request: ReceiveRequest, s
   const { isIncremental, uuid } = await wire.plan(signal);
   if (uuid === newest) return 0;
   const isSecondCopy = !isIncremental && (snapshots.length > 0 || (await pool.hasLive()));
-  await makeRoom(pool, request, isSecondCopy);
-  return pool.withTemporary(async (dir) => {
+  await makeRoom(pool, { ...request, isSecondCopy }, signal);
+  const into = async (dir: string): Promise<number> => {
     const onBytes = (doneBytes: number): void =>
       request.progress({ doneBytes, totalBytes: isIncremental ? 0 : Math.max(doneBytes, usedBytes) });
-    const bytes = await receiveStream(pool, { dir, wire, onBytes }, signal).catch((error: unknown) => {
-      if (isDiskFull(error)) cramped.add(pool);
-      throw error;
-    });
+    const bytes = await receiveStream(pool, { dir, wire, onBytes }, signal);
     cramped.delete(pool);
     await checkReceived(dir, uuid, signal);
     await pool.sync(signal);
     await pool.editing.run(() => pool.add(dir, { kind: "received", createdAtMs: requestedAtMs, epoch, uuid }), signal);
     await pool.sync(signal);
     return bytes;
-  }, signal);
+  };
+  return pool.withTemporary(into, signal).catch((error: unknown) => {
+    if (isDiskFull(error)) cramped.add(pool);
+    throw error;
+  });
 }
 
 /** Deletes what the newest received snapshot supersedes. Call it once the record says that the copy is a replica. */
@@ -94,8 +94,12 @@ export async function returnRoom(pool: Pool, capacityBytes: number, signal: Abor
  * Lets the file outgrow the volume's size if needed. The old copy must stay until a second one is complete, and a full
  * volume may not fit into a file system of the same size, whose chunks are divided differently.
  */
-async function makeRoom(pool: Pool, request: ReceiveRequest, isSecondCopy: boolean): Promise<void> {
-  const { capacityBytes, grow, usedBytes } = request;
+async function makeRoom(
+  pool: Pool,
+  request: ReceiveRequest & { readonly isSecondCopy: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { capacityBytes, isSecondCopy, usedBytes } = request;
   const { availableBytes, totalBytes } = await spaceOf(pool.dir);
   const isCramped = cramped.has(pool);
   if (!isSecondCopy && !isCramped && usedBytes < totalBytes * FULL_SHARE) return;
@@ -103,7 +107,7 @@ async function makeRoom(pool: Pool, request: ReceiveRequest, isSecondCopy: boole
   const moreBytes = isCramped ? Math.max(lackBytes, capacityBytes / 2) : lackBytes;
   const beforeBytes = await imageBytes(pool.dir);
   const sizeBytes = Math.min(Math.ceil((beforeBytes + moreBytes) / MIB) * MIB, capacityBytes * CAPACITIES_MAX);
-  if (moreBytes > 0 && sizeBytes > beforeBytes) await grow(sizeBytes);
+  if (moreBytes > 0 && sizeBytes > beforeBytes) await pool.grow(sizeBytes, signal);
 }
 
 async function receiveStream(

@@ -14,7 +14,7 @@ import { checkMountable, isSpare } from "../copy-rules.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import type { StoredVolume, VolumeBackend, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
 import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from "./image.ts";
-import { createLive, keepLive, promote, snapshotLive } from "./live.ts";
+import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
 import { Pool, type PoolDeps } from "./pool.ts";
 import { Sender } from "./sender.ts";
 import { dataIn } from "./subvolumes.ts";
@@ -46,6 +46,8 @@ export class SizedVolumes implements VolumeBackend {
 
   async open(volume: StoredVolume, signal: AbortSignal): Promise<void> {
     const pool = await this.pool(volume, signal);
+    // A crash can leave one with older data, which would count as the copy's own once the replica is retired.
+    if (copyOf(volume.record).state === "replica") await deleteLive(pool, signal);
     if (isSpare(volume.record)) return;
     if (await exists(join(volume.path, NEW))) {
       if (!(await pool.hasLive())) await createLive(pool, signal);
@@ -64,9 +66,9 @@ export class SizedVolumes implements VolumeBackend {
     return Promise.resolve();
   }
 
-  async detach({ path }: StoredVolume, signal: AbortSignal): Promise<void> {
+  async detach({ path, record }: StoredVolume, signal: AbortSignal): Promise<void> {
     this.#stopSending(path);
-    await (this.#pools.get(path) ?? new Pool(path, this.deps)).detach(signal);
+    await (this.#pools.get(path) ?? new Pool(path, record.name, this.deps)).detach(signal);
     this.#pools.delete(path);
   }
 
@@ -83,6 +85,10 @@ export class SizedVolumes implements VolumeBackend {
     this.#stopSending(volume.path);
     if (diverged) await keepLive(pool, { epoch, createdAtMs: this.deps.clock.now() }, signal);
     else await pool.unmountData(signal);
+  }
+
+  async hasKept(volume: StoredVolume, signal: AbortSignal): Promise<boolean> {
+    return (await (await this.pool(volume, signal)).snapshots()).some(({ kind }) => kind === "kept");
   }
 
   /** Includes the snapshots. */
@@ -106,7 +112,7 @@ export class SizedVolumes implements VolumeBackend {
 
   /** Mounts the file system of a volume, whose lock must be held, or of a staged copy. */
   async pool({ path, record }: StoredVolume, signal: AbortSignal): Promise<Pool> {
-    const pool = this.#pools.get(path) ?? new Pool(path, this.deps);
+    const pool = this.#pools.get(path) ?? new Pool(path, record.name, this.deps);
     this.#pools.set(path, pool);
     pool.capacityBytes = optionsOf(record).capacityBytes;
     await pool.attach(signal);
@@ -129,7 +135,7 @@ export class SizedVolumes implements VolumeBackend {
     if (!(await exists(join(staged.path, IMAGE)))) await this.#createImage(staged, signal);
     const pool = await this.pool(staged, signal);
     const { capacityBytes } = optionsOf(staged.record);
-    if ((await imageBytes(staged.path)) < capacityBytes) await this.grow(staged, capacityBytes, signal);
+    if ((await imageBytes(staged.path)) < capacityBytes) await pool.grow(capacityBytes, signal);
     return pool;
   }
 
@@ -142,13 +148,6 @@ export class SizedVolumes implements VolumeBackend {
     await createLive(pool, signal);
     await pool.mountData(signal);
     return join(staged.path, DATA);
-  }
-
-  /** Grows the mounted file system, but does not change the record. */
-  async grow({ path, record }: StoredVolume, sizeBytes: number, signal: AbortSignal): Promise<void> {
-    const moreBytes = sizeBytes - (await imageBytes(path));
-    if (moreBytes > 0) await this.deps.staging.checkSpace(moreBytes, `volume ${record.name}`);
-    await defined(this.#pools.get(path), "the mounted file system").grow(sizeBytes, signal);
   }
 
   readonly withSnapshot: WithSnapshot = (name, read, signal) => {
@@ -183,8 +182,7 @@ export class SizedVolumes implements VolumeBackend {
     const partial = join(path, `${IMAGE}.tmp`);
     try {
       await rm(partial, { force: true });
-      await this.deps.staging.checkSpace(capacityBytes, `volume ${record.name}`);
-      await createImage(partial, capacityBytes, signal);
+      await createImage(partial, { name: record.name, sizeBytes: capacityBytes }, signal);
     } catch (error) {
       await rm(partial, { force: true });
       throw error;

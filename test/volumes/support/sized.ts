@@ -25,15 +25,19 @@ export function sh(script: string): string {
 }
 
 export class SizedNode {
-  readonly dir: string = mkdtempSync(join(tmpdir(), "tsswarm-sized-"));
-  readonly path: string = join(this.dir, NAME);
-  readonly data: string = join(this.path, "_data");
-  readonly image: string = join(this.path, "btrfs.img");
+  readonly dir: string;
+  readonly path: string;
+  readonly data: string;
+  readonly image: string;
   readonly #clock: Clock;
   #stop = new AbortController();
   volumes!: LocalVolumes;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, dir: string = mkdtempSync(join(tmpdir(), "tsswarm-sized-"))) {
+    this.dir = dir;
+    this.path = join(dir, NAME);
+    this.data = join(this.path, "_data");
+    this.image = join(this.path, "btrfs.img");
     this.#clock = clock;
   }
 
@@ -67,7 +71,7 @@ export class SizedNode {
 
   powerOff(): void {
     this.#stop.abort();
-    for (const path of this.mounts()) sh(`umount --lazy ${path}`);
+    for (const path of this.mounts().toReversed()) sh(`umount --lazy ${path}`);
   }
 
   /** Unlike `powerOff`, this loses whatever the file system has not written to its file. */
