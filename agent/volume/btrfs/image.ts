@@ -85,6 +85,8 @@ export async function growImage(dir: string, { name, sizeBytes }: Allocation, si
 /** Shrinks a mounted file system. Fails without harm if the data does not fit. */
 export async function shrinkImage(dir: string, sizeBytes: number, signal: AbortSignal): Promise<void> {
   const device = await attachImage(dir, signal);
+  // Empty data chunks can linger, and leave no place for the metadata that has to move.
+  await run(["btrfs", "balance", "start", "-dusage=0", poolOf(dir)], signal);
   await run(["btrfs", "filesystem", "resize", String(sizeBytes), poolOf(dir)], signal);
   await syncPool(dir, signal);
   await truncate(join(dir, IMAGE), sizeBytes);
