@@ -1,22 +1,31 @@
 // Does what volume moves (volumes/moves/) require of tasks. While the data is copied, each running task gets a
 // placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts as
-// a restart.
+// a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
-import { PLACEHOLDER_CAUSE, isBeforeCommit, isPausing, isPlaceholder } from "../../proto/model/volume/move.ts";
+import {
+  PLACEHOLDER_CAUSE,
+  isBeforeCommit,
+  isMoveActive,
+  isPausing,
+  isPlaceholder,
+} from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
 import { type NewId, type Pass } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
-import type { WriteTx } from "../store/tx.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { mountsAny, tasksOnSource } from "../volumes/moves/tasks.ts";
-import { newTask, replaceTask } from "./new-task.ts";
+import { NO_RESTARTS, newTask, replaceTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
-import { versionAfter } from "./update/held-back.ts";
+import { type TaskVersion, versionAfter } from "./update/held-back.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -51,7 +60,8 @@ export class MoveTasksPass implements Pass {
     const moves = tx.volumeMoves.all().filter((move) => isBeforeCommit(move) && move.startedAtMs > 0);
     const isDone =
       moves.every((move) => tasksOnSource(tx, move).every(({ id }) => this.#task(tx, { id, move }, run))) &&
-      [...this.#placeholders].every((id) => this.#placeholder(tx, { id, moves }, run));
+      [...this.#placeholders].every((id) => this.#placeholder(tx, { id, moves }, run)) &&
+      tx.volumeMoves.all().every((move) => excludedFromTarget(tx, move).every((pair) => this.#admit(tx, pair, run)));
     this.#hasChanged = !isDone;
     return isDone ? null : now;
   }
@@ -62,7 +72,7 @@ export class MoveTasksPass implements Pass {
     const service = task === undefined ? undefined : tx.services.get(task.serviceId);
     if (task === undefined || service === undefined || service.pendingDelete || !wantsToRun(task.desiredState))
       return true;
-    if (isPausing(move)) return this.#replace(tx, { old: task, service }, run);
+    if (isPausing(move)) return this.#replace(tx, { old: task, service }, { ...run, like: task });
     return !isServing(task) || isJob(service.spec) || this.#prepare(tx, { old: task, service }, run);
   }
 
@@ -71,7 +81,7 @@ export class MoveTasksPass implements Pass {
     const slot = slotOf(tx, old);
     if (slot === undefined || old.slot === 0) return true;
     const { current, outgoing } = slot;
-    const like = versionAfter(tx, service, old);
+    const like = heldVersionOf(tx, { old, service });
     const isAlone = current.id === old.id && outgoing === undefined;
     const hasStuckSuccessor =
       outgoing?.id === old.id && !isPlaceholder(current) && !wasAssigned(current) && current.status.error !== "";
@@ -108,15 +118,42 @@ export class MoveTasksPass implements Pass {
     if (isNeeded && (!isOutdated(tx, task, service) || isOutdated(tx, before, service))) return true;
     if (!tx.fits(run.limit, [task])) return false;
     const isLast = isDesired && (before === undefined || !wantsToRun(before.desiredState));
-    if (isLast && !this.#replace(tx, { old: task, service }, run)) return false;
+    if (isLast && !this.#replace(tx, { old: task, service }, { ...run, like: before })) return false;
     tx.tasks.remove(id);
     return true;
   }
 
-  #replace(tx: WriteTx, pair: Pair, run: Run): boolean {
+  /** Applies the new placement, as a step of the update unless that is held. */
+  #admit(tx: WriteTx, pair: Pair, run: Run): boolean {
+    const like = heldVersionOf(tx, pair);
+    const version = like === undefined ? { cause: UPDATE_CAUSE } : { like };
+    return replaceTask(tx, pair, { ...run, ...version, id: this.#newId(), delayMs: 0, restarts: NO_RESTARTS });
+  }
+
+  #replace(tx: WriteTx, pair: Pair, run: Run & { readonly like: NormalizedTask | undefined }): boolean {
+    const { service } = pair;
+    const like = run.like && !isJob(service.spec) && isOutdated(tx, run.like, service) ? run.like : undefined;
     const { quickFailures, restarts, restartedAtMs } = pair.old;
     const delayMs = Math.max(0, delayedUntil(pair.old, run.now) - run.now);
     const counters = { restarts, restartedAtMs, ...(delayMs > 0 && { quickFailures }) };
-    return replaceTask(tx, pair, { ...run, id: this.#newId(), delayMs, restarts: counters });
+    return replaceTask(tx, pair, { ...run, id: this.#newId(), delayMs, restarts: counters, like });
   }
+}
+
+/** A held update keeps the task's version, but not a placement that the move has overtaken. */
+function heldVersionOf(tx: ReadTx, { old, service }: Pair): TaskVersion | undefined {
+  const like = versionAfter(tx, service, old);
+  return like && { ...like, spec: { ...like.spec, placement: service.spec.task.placement } };
+}
+
+/** The tasks that wait for a committed move, and whose own placement excludes its target while their service's does not. */
+function excludedFromTarget(tx: ReadTx, move: NormalizedVolumeMove): readonly Pair[] {
+  const target = move.committed && isMoveActive(move) ? tx.nodes.get(move.targetNodeId) : undefined;
+  if (target === undefined) return [];
+  return move.services
+    .flatMap((name) => liveServiceNamed(tx, name) ?? [])
+    .filter(({ spec }) => meetsPlacement(target, spec.task.placement))
+    .flatMap((service) => tx.tasks.byService(service.id).map((old) => ({ old, service })))
+    .filter(({ old }) => wantsToRun(old.desiredState) && old.nodeId === "" && old.replaces === "")
+    .filter(({ old }) => mountsAny(old, move.volumes) && !meetsPlacement(target, old.spec.placement));
 }

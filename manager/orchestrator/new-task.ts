@@ -90,6 +90,8 @@ export function mustWait(tx: ReadTx, service: NormalizedService, task: Normalize
 export interface ReplaceOptions extends NewTaskOptions {
   readonly limit: number;
   readonly startFirst?: boolean;
+  /** The version to copy, whatever the state of the update. */
+  readonly like?: TaskVersion | undefined;
 }
 
 /**
@@ -108,7 +110,7 @@ export function replaceTask(
     return stopTask(tx, slot.current, options.limit) && replaceTask(tx, pair, options);
   if (slot?.outgoing?.id === old.id || (slot !== undefined && isReverting(tx, slot, service)))
     return stopTask(tx, old, options.limit);
-  const like = options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old);
+  const like = options.like ?? (options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old));
   const ofUpdate = like === undefined ? causeOf(tx, old, service) : "";
   const mayRunOn = !hasStaticAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
   // A move without a cause is forced. Any other move to a new version waits until that version is prepared.

@@ -4,19 +4,21 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
 import { hasMoveFailed } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { isPausedByMove } from "../volumes/moves/holds.ts";
 import type { PlacementRequest } from "./filters.ts";
 
 /** An update that waited for a volume move replaces the move's pending task within this time after the failure. */
 const RETURN_WINDOW_MS = 60_000;
 
 /**
- * Uses the service's placement, which can change without a new task, unless an update holds the task at an earlier
- * version.
+ * Uses the service's placement, which can change without a new task, unless an update or a volume move holds the task
+ * at an earlier version.
  */
 export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementRequest {
   const service = tx.services.get(task.serviceId);
   const isOwn =
-    service === undefined || (isUpdateHeld(service.updateStatus) && task.specVersion !== service.specVersion);
+    service === undefined ||
+    (task.specVersion !== service.specVersion && (isUpdateHeld(service.updateStatus) || isPausedByMove(tx, service)));
   return { task, placement: isOwn ? task.spec.placement : service.spec.task.placement, returnsTo: sourceOf(tx, task) };
 }
 

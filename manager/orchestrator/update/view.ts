@@ -10,6 +10,7 @@ import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { type UpdatePlan, currentPlan } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { earlier } from "../../pass.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
@@ -94,6 +95,8 @@ export function updateViewOf(
       continue;
     }
     view.fresh.push(slot);
+    // The outdated task runs on until its volume has moved.
+    if (isPlaceholder(slot.current)) isSettled = false;
     if (blocked.has(slot) || (slot.outgoing !== undefined && !isServing(slot.current)))
       view.waiting.push(taskName(slot.current));
     if (isAway) continue;

@@ -94,7 +94,8 @@ export function moversOf(tx: ReadTx, { members }: MoveGroup, node: NormalizedNod
   return members.flatMap((member) => {
     const task = desiredTasksOf(tx, member).at(-1);
     if (task === undefined) return [];
-    const spec = isUpdateHeld(member.service.updateStatus) ? task.spec : member.service.spec.task;
+    const latest = member.service.spec.task;
+    const spec = isUpdateHeld(member.service.updateStatus) ? { ...task.spec, placement: latest.placement } : latest;
     const status = { ...task.status, state: TaskState.ASSIGNED };
     return [{ ...task, spec, nodeId: node.id, desiredState: TaskState.RUNNING, status }];
   });

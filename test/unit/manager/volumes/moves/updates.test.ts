@@ -1,0 +1,96 @@
+// Tests moves of a service whose update is blocked, because its new constraint excludes the volume's node.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { isCompleted, isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { COMPLETE, COPYING, FAILED, FINISHING, MoveCluster, STOPPING } from "../../../../support/move-cluster.ts";
+import { local, specOf } from "../../../../support/volume-cluster.ts";
+
+const DATA = local("data");
+const IMAGES = ["db:1", "db:2"];
+
+function rest(cluster: MoveCluster): void {
+  while (cluster.run() || cluster.step());
+}
+
+function pin(cluster: MoveCluster, image: string): void {
+  const { task, ...spec } = specOf("db", [DATA], { constraints: ["node.id==b"] });
+  cluster.nowMs += 1_000;
+  cluster.updateService("db", () => ({ ...spec, task: { ...task, container: { ...task.container, image } } }));
+}
+
+function pinnedToA(): MoveCluster {
+  const cluster = new MoveCluster(VolumePolicy.WAIT);
+  cluster.start("db", [DATA], { constraints: ["node.id==a"] });
+  return cluster;
+}
+
+function blocked(image: string, { paused = false } = {}): MoveCluster {
+  const cluster = pinnedToA();
+  pin(cluster, image);
+  if (paused) cluster.settle();
+  else rest(cluster);
+  assert.equal(isPaused(cluster.service("db").updateStatus), paused);
+  cluster.nowMs += 1_000;
+  return cluster;
+}
+
+function whereAndWhat(cluster: MoveCluster): readonly string[] {
+  const { nodeId, spec } = cluster.first("db");
+  return [nodeId, spec.container.image];
+}
+
+test("a failed move returns the old version to the source, and the next move succeeds", () => {
+  for (const image of IMAGES)
+    for (const paused of [false, true])
+      for (const phase of [COPYING, STOPPING, FINISHING]) {
+        const cluster = blocked(image, { paused });
+        const id = cluster.move("data", "b");
+        cluster.reach(id, phase);
+        cluster.run();
+        cluster.nowMs += 1_000;
+        cluster.cancel("data");
+        cluster.newLeader();
+        rest(cluster);
+        assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
+        assert.ok(!isCompleted(cluster.service("db").updateStatus));
+        cluster.nowMs += 1_000;
+        cluster.reach(cluster.move("data", "b"), COMPLETE);
+        cluster.settle();
+        assert.deepEqual(whereAndWhat(cluster), ["b", paused ? "db:1" : image]);
+        assert.equal(isCompleted(cluster.service("db").updateStatus), !paused);
+      }
+});
+
+test("the task also returns if the constraint changes while it is stopped, and the source is down for a day", () => {
+  const cluster = new MoveCluster(VolumePolicy.EMPTY);
+  cluster.start("db", [DATA]);
+  const id = cluster.move("data", "b");
+  cluster.reach(id, FINISHING);
+  pin(cluster, "db:2");
+  cluster.lose("a");
+  cluster.settle();
+  assert.equal(cluster.moveOf(id).phase, FAILED);
+  cluster.nowMs += 86_400_000;
+  cluster.bringBack("a");
+  for (let round = 0; round < 50 && cluster.running("db").length === 0; round += 1) if (!cluster.run()) cluster.step();
+  assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
+});
+
+test("the update lasts until the task has moved, and monitors it there", () => {
+  for (const image of IMAGES) {
+    const cluster = blocked(image);
+    cluster.jobFate = () => "hang";
+    const id = cluster.move("data", "b");
+    rest(cluster);
+    assert.equal(cluster.moveOf(id).phase, COPYING);
+    assert.ok(isUpdateInProgress(cluster.service("db").updateStatus));
+    cluster.jobFate = () => undefined;
+    cluster.reach(id, COMPLETE);
+    cluster.report(cluster.first("db"), TaskState.FAILED);
+    cluster.run();
+    assert.match(cluster.service("db").updateStatus?.message ?? "", /paused due to failure/);
+  }
+});
