@@ -3,6 +3,7 @@
 
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import type { Store } from "../store/store.ts";
+import { withKnownEpochs } from "../volumes/epochs/follow.ts";
 import { isEpochJob } from "../volumes/epochs/jobs.ts";
 
 /** Activations stay, because a node ignores one that it has done and rejects one that is outdated. */
@@ -12,4 +13,5 @@ export async function dropVolumeWork(draft: Store): Promise<void> {
     await draft.update((tx) => tx.volumeJobs.remove(id));
   for (const { id } of volumeMoves.all().filter(({ phase }) => phase < VolumeMove_Phase.COMPLETE))
     await draft.update((tx) => tx.volumeMoves.remove(id));
+  for (const copy of withKnownEpochs(draft.view())) await draft.update((tx) => tx.volumes.update(copy));
 }

@@ -4,7 +4,7 @@ import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { type VolumeMove, type VolumeMovePlan, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
-import { volumesText } from "../../../proto/model/volume/move.ts";
+import { isInPlace, volumesText } from "../../../proto/model/volume/move.ts";
 import { table } from "../format/table.ts";
 
 const PHASES: Readonly<Record<VolumeMove_Phase, string>> = {
@@ -44,7 +44,9 @@ export function progressLine(move: VolumeMove, jobs: readonly VolumeJob[]): stri
   return `${volumes.join(", ")} (${route}): ${PHASES[phase]}${detail === "" ? "" : `, ${detail}`}`;
 }
 
-export function failureText({ committed, error, sourceHostname, targetHostname, volumes }: VolumeMove): string {
+export function failureText(move: VolumeMove): string {
+  const { committed, error, sourceHostname, targetHostname, volumes } = move;
+  if (isInPlace(move)) return `${targetHostname} already has ${volumesText(volumes)}, but ${error}`;
   const to = targetHostname === "" ? "" : ` to ${targetHostname}`;
   const what = `${volumesText(volumes)} from ${sourceHostname}${to}`;
   return committed ? `moved ${what}, but ${error}` : `failed to move ${what}: ${error}`;

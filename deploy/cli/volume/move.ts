@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { volumesText } from "../../../proto/model/volume/move.ts";
+import { isInPlace, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
 import { type Context, print } from "../context.ts";
 import { nodeRef } from "../node/ref.ts";
 import { movePlanText } from "./move-text.ts";
@@ -45,8 +45,14 @@ async function move(
   const control = await context.control();
   const request = { name, nodeRef: await nodeRef(context, node), fromRef: await nodeRef(context, from), dryRun };
   const { move: started, plan } = await control.moveVolume(request, { signal: context.signal });
-  if (plan !== undefined) print(context, `${movePlanText(plan)}\nNothing was changed.`);
+  const note = `Volume ${name} is already on ${started?.targetHostname ?? node}.`;
+  if (plan !== undefined)
+    print(context, `${plan.volumes.length === 0 ? note : movePlanText(plan)}\nNothing was changed.`);
   if (started === undefined) return;
+  if (isInPlace(started) && (detach || !isMoveActive(started))) {
+    print(context, note);
+    return;
+  }
   const what = `${volumesText(started.volumes)} from ${started.sourceHostname} to ${started.targetHostname}`;
   const follow = `Use \`tsswarm volume move ${name} ${node}\` to follow it, or \`tsswarm volume move --cancel ${name}\`.`;
   if (detach) {
@@ -55,7 +61,7 @@ async function move(
   }
   try {
     await untilMoved(context, started);
-    print(context, `Moved ${what}.`);
+    print(context, isInPlace(started) ? note : `Moved ${what}.`);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     print(context, `Operation continuing in background.\n${follow}`);

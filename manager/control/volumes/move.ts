@@ -2,29 +2,31 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import type {
-  CancelVolumeMoveRequest,
-  MoveVolumeRequest,
-  MoveVolumeResponse,
-  VolumeMove,
+import {
+  type CancelVolumeMoveRequest,
+  type MoveVolumeRequest,
+  type MoveVolumeResponse,
+  type VolumeMove,
+  VolumeMove_Phase,
 } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
 import { CANCELLED_ERROR, isBeforeCommit, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { hostOf, isHome } from "../../volumes/copies.ts";
+import { copyOn, hostOf, isHome } from "../../volumes/copies.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { whyUnsupported } from "../../volumes/jobs.ts";
 import { type MoveGroup, groupsOn } from "../../volumes/moves/group.ts";
 import { failMove } from "../../volumes/moves/outcome.ts";
-import { whyStuck } from "../../volumes/moves/source.ts";
+import { arrivalOf } from "../../volumes/moves/readiness.ts";
+import { whyNotCurrent, whyStuck } from "../../volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../../volumes/moves/start.ts";
 import { whyUnfit } from "../../volumes/moves/target.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
@@ -40,10 +42,12 @@ export async function moveVolume(
   signal: AbortSignal,
 ): Promise<MoveVolumeResponse> {
   if (!request.dryRun) return { move: await deps.store.update((tx) => startMove(tx, request, newId(deps.random))) };
-  return { plan: { volumes: await plannedVolumes(deps, [checked(deps.store.view(), request)], signal) } };
+  const view = deps.store.view();
+  if (arrivedOn(view, request) !== undefined) return { plan: { volumes: [] } };
+  return { plan: { volumes: await plannedVolumes(deps, [checked(view, request)], signal) } };
 }
 
-/** Returns the move in progress if it is the same, so that a client can attach to it again. */
+/** A client can repeat its request: it gets the move in progress, or one that only waits for the tasks to run. */
 export function startMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
   checkVolumeName(request.name);
   // The error names the manager to upgrade.
@@ -51,12 +55,41 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
   const { id: targetId } = findNode(tx, request.nodeRef);
   const same = movesOf(tx, request).find(({ targetNodeId }) => targetNodeId === targetId);
   if (same !== undefined) return same;
-  const { group, target } = checked(tx, request);
+  const move = requestedMove(tx, request, id);
+  if (!isMoveActive(move)) return move;
   if (openMoveCount(tx) >= OPEN_MOVES_MAX)
     throw new SwarmError("ResourceExhausted", `${OPEN_MOVES_MAX} moves are in progress: wait until some have finished`);
-  const move = newMove(group, { id, now: tx.atMs, target });
   tx.volumeMoves.create(move);
   return move;
+}
+
+function requestedMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
+  const target = arrivedOn(tx, request);
+  if (target === undefined) {
+    const { group, target: node } = checked(tx, request);
+    return newMove(group, { id, now: tx.atMs, target: node });
+  }
+  const volumes = [request.name];
+  const move = newMove({ ...groupsOn(tx, target)(volumes), volumes }, { id, now: tx.atMs, target });
+  const arrival = arrivalOf(tx, move);
+  if (arrival !== undefined && "error" in arrival)
+    throw preconditionError(`volume ${request.name} is already on ${nodeName(target)}, but ${arrival.error}`);
+  const phase = arrival === undefined ? VolumeMove_Phase.COMPLETE : VolumeMove_Phase.STARTING;
+  return { ...move, phase, committed: true, startedAtMs: tx.atMs };
+}
+
+/** Returns the requested node if it already has the usable current copy, and nothing is about to take that away. */
+function arrivedOn(tx: ReadTx, request: Request): NormalizedNode | undefined {
+  const { name, nodeRef } = request;
+  checkVolumeName(name);
+  const target = findNode(tx, nodeRef);
+  const [from, to] = [copyOn(tx, sourceOf(tx, request), name), copyOn(tx, target, name)];
+  const lineage = from.retirement?.lineage ?? lineageOf(from);
+  if (from.id !== to.id && !(from.stale && !to.stale && lineage !== "" && lineage === lineageOf(to))) return undefined;
+  checkNoOperation(tx, name, ["activation"]);
+  const reason = whyNotCurrent(tx, to, { host: nodeName(target), maySeal: false });
+  if (reason !== undefined) throw preconditionError(reason);
+  return target;
 }
 
 export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest): VolumeMove {
@@ -83,10 +116,8 @@ function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readon
 
 function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; readonly target: NormalizedNode } {
   const { name, nodeRef } = request;
-  checkVolumeName(name);
   const target = findNode(tx, nodeRef);
   const source = sourceOf(tx, request);
-  if (source.id === target.id) throw preconditionError(`volume ${name} is already on ${nodeName(target)}`);
   const group = groupsOn(tx, source)([name]);
   for (const each of group.volumes) {
     checkNoOperation(tx, each);

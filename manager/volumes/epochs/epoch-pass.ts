@@ -85,7 +85,7 @@ export class EpochPass implements Pass {
     const next = isSettled ? { ...copy, retirement: undefined } : copy;
     const work = tx.nodes.get(copy.nodeId) === undefined ? undefined : workFor(tx, next);
     const current = jobs.find((job) => work !== undefined && doesWork(job, work));
-    const retryAt = current === undefined || work === undefined ? now : retryTimeOf(current, work);
+    const retryAt = current === undefined || work === undefined ? now : retryTimeOf(current, work, now);
     if (retryAt > now && retryAt !== Infinity)
       this.#wakes.set(copy.name, Math.min(retryAt, this.#wakes.get(copy.name) ?? Infinity));
     // The error stays visible until the next attempt reports. One transaction replaces the job, so that some job
@@ -143,9 +143,11 @@ function doesWork({ work }: VolumeJob, { $case, value }: Work): boolean {
 }
 
 /** A job that has succeeded is also repeated, if the node's report never shows its effect. */
-function retryTimeOf({ meta, status }: NormalizedVolumeJob, { value }: Work): UnixMs {
+function retryTimeOf({ meta, status }: NormalizedVolumeJob, { value }: Work, now: UnixMs): UnixMs {
   if (status.state < VolumeJobStatus_State.SUCCEEDED) return Infinity;
   const endedAtMs = Math.max(status.changedAtMs, meta.createdAtMs);
+  // An earlier leader's clock was ahead.
+  if (endedAtMs > now + RETRY_MAX_MS) return now;
   if (status.state === VolumeJobStatus_State.SUCCEEDED) return endedAtMs + RETRY_MAX_MS;
   return endedAtMs + Math.min(RETRY_MAX_MS, Math.max(RETRY_FIRST_MS, (endedAtMs - value.epoch * 1_000) / 2));
 }

@@ -24,13 +24,27 @@ export function followHighestEpoch(tx: ReadTx, name: string): readonly Normalize
     const losers = copies.filter((home) => isHome(home) && home.id !== winner.id && yieldsTo(tx, { home, winner }));
     // It stays unexpected while it is no home, because an older home may have yet to report its lineage.
     if (losers.length === 0 && !(isHome(winner) && isUnexpected(winner))) continue;
-    const activation = { lineage: lineageOf(winner), epoch: epochOf(winner), stagedId: "", overwrite: false };
     const services = losers.flatMap(({ homeOf }) => homeOf);
-    return withHome(tx, { ...winner, activation, hasData: true }, services).map((copy) =>
+    return withHome(tx, { ...asExpected(winner), hasData: true }, services).map((copy) =>
       copy.id === winner.id ? copy : { ...copy, activation: undefined },
     );
   }
   return [];
+}
+
+/**
+ * Returns the records to write in a restored state. An epoch that the backup already knew, such as that of a forgotten
+ * home whose disk came back, is no sign of a later move.
+ */
+export function withKnownEpochs(view: ReadTx): readonly NormalizedVolumeCopy[] {
+  return view.volumes
+    .all()
+    .filter((copy) => isActive(copy) && isUnexpected(copy) && !isHome(copy))
+    .map(asExpected);
+}
+
+function asExpected(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
+  return { ...copy, activation: { lineage: lineageOf(copy), epoch: epochOf(copy), stagedId: "", overwrite: false } };
 }
 
 function isActive(copy: NormalizedVolumeCopy): boolean {

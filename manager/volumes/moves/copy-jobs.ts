@@ -11,7 +11,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
 import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";
 import { engineOf } from "./source.ts";
-import { type MoveRun, type Step, failed, next } from "./step.ts";
+import { type MoveRun, type Step, countedFrom, failed, next } from "./step.ts";
 
 /** How long a round may go without progress. Tasks are stopped during the final one. */
 const STALL_MS = 600_000;
@@ -30,14 +30,14 @@ export function withNewRound(tx: WriteTx, move: NormalizedVolumeMove, newId: New
 
 /** Returns undefined once all jobs have succeeded. */
 export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): Step | undefined {
-  const { newId, now, since } = run;
+  const { newId, now } = run;
   const jobs = move.jobIds.flatMap((id) => tx.volumeJobs.get(id) ?? []);
   if (jobs.length !== move.volumes.length) return failed("its copy job was removed");
   if (jobs.every(hasSucceeded)) return undefined;
   const isFinal = move.phase === VolumeMove_Phase.FINISHING;
   const stallMs = isFinal ? FINAL_STALL_MS : STALL_MS;
-  const stalledAt = Math.max(since, ...jobs.map(({ status }) => status.changedAtMs)) + stallMs;
-  const endsAt = isFinal ? Math.max(since, move.phaseAtMs) + FINAL_MAX_MS : Infinity;
+  const stalledAt = Math.max(...jobs.map(({ status }) => countedFrom(status.changedAtMs, run))) + stallMs;
+  const endsAt = isFinal ? countedFrom(move.phaseAtMs, run) + FINAL_MAX_MS : Infinity;
   const check = `check the connection between ${move.sourceHostname} and ${move.targetHostname}`;
   if (now >= stalledAt) return failed(`the copy made no progress for ${printDuration(stallMs)}: ${check}`, true);
   if (now >= endsAt)
@@ -50,7 +50,7 @@ export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun
   const delayMs = RETRY_DELAYS_MS[move.retries];
   const fatal = delayMs === undefined ? first : broken.find(({ status }) => LASTING.test(status.error));
   if (fatal !== undefined) return failed(`cannot copy volume ${fatal.volume}: ${fatal.status.error}`, true);
-  const retryAt = first.status.changedAtMs + (delayMs ?? 0);
+  const retryAt = countedFrom(first.status.changedAtMs, run) + (delayMs ?? 0);
   if (now < retryAt) return { kind: "next", move, wakeAt: retryAt };
   const jobIds = jobs.map((job, index) => (hasFailed(job) ? startJob(tx, move, { index, id: newId() }) : job.id));
   return next({ ...move, jobIds, retries: move.retries + 1 });

@@ -42,7 +42,7 @@ export class MovePass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    this.#since ??= now;
+    this.#since = Math.min(this.#since ?? now, now);
     if (!this.#hasChanged && (this.#wakeAt === null || this.#wakeAt > now)) return this.#wakeAt;
     this.#hasChanged = false;
     const run = { now, since: this.#since, newId: this.#newId };

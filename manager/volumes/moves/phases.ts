@@ -4,7 +4,7 @@ import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
-import { CANCELLED_ERROR, drainMovesVolumes } from "../../../proto/model/volume/move.ts";
+import { CANCELLED_ERROR, drainMovesVolumes, isInPlace } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
@@ -13,7 +13,7 @@ import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
 import { commitMove, inPhase } from "./outcome.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
 import { whyStuck } from "./source.ts";
-import { type MoveRun, type Step, failed, next, waitFor } from "./step.ts";
+import { type MoveRun, type Step, countedFrom, failed, next, waitFor } from "./step.ts";
 import { whyUnfit } from "./target.ts";
 import { tasksOnSource } from "./tasks.ts";
 import { awaitTurn } from "./turn.ts";
@@ -68,10 +68,16 @@ function copying(tx: WriteTx, { group, move }: Checked, run: MoveRun): Step {
   const round = move.phase === COPYING ? awaitRound(tx, move, run) : undefined;
   if (round !== undefined) return round;
   const jobs = move.jobIds.flatMap((id) => tx.volumeJobs.get(id) ?? []);
-  const from = Math.max(move.phaseAtMs, ...jobs.map(({ status }) => status.changedAtMs));
+  const from = Math.max(
+    ...[move.phaseAtMs, ...jobs.map(({ status }) => status.changedAtMs)].map((at) => countedFrom(at, run)),
+  );
   const pending = unprepared(tx, group, move);
   if (pending !== undefined)
-    return waitFor(move, { what: pending.what, from: Math.max(from, pending.changedAtMs), limitMs: TASKS_MAX_MS }, run);
+    return waitFor(
+      move,
+      { what: pending.what, from: Math.max(from, countedFrom(pending.changedAtMs, run)), limitMs: TASKS_MAX_MS },
+      run,
+    );
   const needed = move.phase === COPYING ? indispensable(tx, group) : undefined;
   if (needed !== undefined) return waitFor(move, { what: needed, from, limitMs: TASKS_MAX_MS }, run);
   const isBehind =
@@ -94,7 +100,7 @@ function starting(tx: ReadTx, move: NormalizedVolumeMove, run: MoveRun): Step {
     "error" in arrival
       ? failed(arrival.error)
       : waitFor(move, { what: arrival.what, from: move.phaseAtMs, limitMs: TASKS_MAX_MS }, run);
-  return step.kind === "failed" ? failed(`${step.error}; ${wayBack(tx, move)}`) : step;
+  return step.kind === "failed" && !isInPlace(move) ? failed(`${step.error}; ${wayBack(tx, move)}`) : step;
 }
 
 function wayBack(tx: ReadTx, { sourceHostname, targetHostname, targetNodeId, volumes }: NormalizedVolumeMove): string {

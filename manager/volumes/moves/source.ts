@@ -43,7 +43,7 @@ export function whyStuck(tx: ReadTx, group: MoveGroup, maySeal = false): string 
   return reasons.find((reason) => reason !== undefined) ?? whyPerNode(tx, group) ?? whyAlwaysNeeded(group);
 }
 
-function whyNotCurrent(
+export function whyNotCurrent(
   tx: ReadTx,
   copy: NormalizedVolumeCopy,
   { host, maySeal }: { readonly host: string; readonly maySeal: boolean },

@@ -36,6 +36,11 @@ export function isBeforeCommit({ phase }: WithPhase): boolean {
   return phase < VolumeMove_Phase.STARTING;
 }
 
+/** Whether the volumes were already on the target, so that the move only waits for their tasks to run. */
+export function isInPlace({ sourceNodeId, targetNodeId }: Pick<VolumeMove, "sourceNodeId" | "targetNodeId">): boolean {
+  return sourceNodeId === targetNodeId;
+}
+
 /** Whether no task may use the volumes. */
 export function isPausing({ phase }: WithPhase): boolean {
   return phase === VolumeMove_Phase.STOPPING || phase === VolumeMove_Phase.FINISHING;

@@ -115,7 +115,12 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
   });
   const isUp = tx.nodes.get(first.nodeId)?.status.hostAnswers === true;
   const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
+  const unrelated = tx.volumes.byName(first.name).filter((copy) => isReplica(first) && isHome(copy) && copy.hasData);
   return [
+    ...unrelated.map(
+      (copy) =>
+        `the replica is not known to be a copy of the home on ${hostOf(tx, copy)}, and may be of an earlier volume ${copy.name}`,
+    ),
     ...sealed.map(
       (copy) =>
         `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, which "tsswarm volume use" can switch to`,

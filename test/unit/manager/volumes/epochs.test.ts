@@ -232,3 +232,29 @@ test("moves and restores exclude volume use, and a restored state drops them but
   await dropVolumeWork(cluster.store);
   assert.deepEqual([cluster.jobs(), cluster.view.volumeMoves.all()], [["activate b"], []]);
 });
+
+test("a restore does not return to a copy that was given up before the backup", async () => {
+  const cluster = stopped();
+  cluster.setDisk("b.data", { state: ACTIVE, lineage: "x", epoch: cluster.nowMs / 1_000 - 86_400 });
+  cluster.settle();
+  await dropVolumeWork(cluster.store);
+  const restore = { ...RestoreHold.create(), unreportedNodeIds: ["c"] };
+  cluster.commit((tx) => tx.clusters.all().forEach((each) => tx.clusters.update({ ...each, restore })));
+  cluster.newLeader();
+  cluster.settle();
+  assert.deepEqual(cluster.copies("data"), ["a: db", "b: "]);
+});
+
+test("a leader whose clock is behind retries a failed activation, and assigns higher epochs", () => {
+  const cluster = stopped();
+  cluster.broken.set("b", "busy");
+  restoreOn(cluster, "b");
+  cluster.settle();
+  cluster.broken.clear();
+  cluster.newLeader();
+  cluster.settle(-86_400_000);
+  assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
+  cluster.use("data", "a");
+  cluster.settle();
+  assert.deepEqual(cluster.states("data"), ["a: active", "b: retired"]);
+});

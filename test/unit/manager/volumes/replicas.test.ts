@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { failoverProgress } from "../../../../manager/control/volumes/failover/progress.ts";
 import { statusOf } from "../../../../manager/control/volumes/status.ts";
 import { neededVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
@@ -295,4 +296,20 @@ test("a refreshed replica causes no event", () => {
   cluster.store.subscribe((commit) => counts.push(commitEvents({ ...commit, view: cluster.view }).length));
   cluster.settle(10_000);
   assert.deepEqual(counts, [0]);
+});
+
+test("the replica of a removed volume replaces a new one of that name only with --force and a warning", () => {
+  const cluster = new EpochCluster();
+  const home = cluster.start("db", [replicated("data")]).nodeId;
+  cluster.scale("db", 0);
+  cluster.settle(60_000);
+  for (const id of ["a", "b", "c"]) if (id !== home) cluster.silent.add(id);
+  cluster.disks.delete(`${home}.data`);
+  const removal = { name: "data", removed: true, present: false, hasData: false, shared: false };
+  cluster.commit((tx) => storeReports(tx, home, [removal]));
+  cluster.scale("db", 1);
+  cluster.settle();
+  assert.equal(cluster.first("db").nodeId, home);
+  assert.throws(() => cluster.failover("data"), /add --force/);
+  assert.match(cluster.failover("data", { dryRun: true }).warnings.join(), /may be of an earlier volume data/);
 });

@@ -71,3 +71,20 @@ test("a node is not drained if the leader does not know --move-volumes", async (
   const { err } = await runCommand(["node", "drain", "--move-volumes", "w1"], { control });
   assert.match(err, /the leader is too old for --move-volumes/);
 });
+
+test("a move to the volume's own node prints a note, and fails only if its task does not run", async () => {
+  const words = ["volume", "move", "data", "w2"];
+  const move = { ...MOVE, targetNodeId: "n1", phase: VolumeMove_Phase.STARTING };
+  const done = { moveVolume: () => Promise.resolve({ move: { ...move, phase: COMPLETE } }) };
+  assert.deepEqual(await runCommand(words, { control: { ...leader([]), ...done } }), {
+    out: "Volume data is already on w2.\n",
+    err: "",
+    code: 0,
+  });
+  const failing = leader([[{ ...move, phase: FAILED, error: "db.1 keeps failing" }]]);
+  const { code, err } = await runCommand(words, {
+    control: { ...failing, moveVolume: () => Promise.resolve({ move }) },
+  });
+  assert.equal(code, 1);
+  assert.match(err, /w2 already has volume data, but db.1 keeps failing/);
+});

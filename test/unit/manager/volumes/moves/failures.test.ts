@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { updateNode } from "../../../../../manager/control/nodes/nodes.ts";
 import { planDrainMoves } from "../../../../../manager/control/plan/moves.ts";
+import { useVolume } from "../../../../../manager/control/volumes/use.ts";
 import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
-import { VolumeDisk, VolumeDisk_State } from "../../../../../proto/gen/volumes.ts";
+import { UseVolumeRequest, VolumeDisk, VolumeDisk_State } from "../../../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob } from "../../../../../proto/model/volume/objects.ts";
@@ -248,4 +249,49 @@ test("ending a drain cancels its moves, and a forced drain moves the volume of a
   cluster.commit((tx) => tx.volumeMoves.remove(tx.volumeMoves.all()[0]?.id ?? ""));
   cluster.settle();
   assert.equal(cluster.first("db").nodeId, "b");
+});
+
+test("a leader whose clock is behind still limits the pause", () => {
+  for (const fate of ["hang", "connection reset"]) {
+    const cluster = database();
+    failCopies(cluster, fate, isFinal);
+    cluster.move("data", "b");
+    while (cluster.run() || cluster.step());
+    cluster.nowMs -= 86_400_000;
+    const { nowMs } = cluster;
+    cluster.newLeader();
+    cluster.settle();
+    assert.equal(cluster.first("db").nodeId, "a");
+    assert.ok(cluster.first("db").runningAtMs - nowMs <= 120_000);
+  }
+});
+
+test("removing the source fails a move before the commit, and the task never starts empty", () => {
+  for (const phase of [COPYING, STOPPING, FINISHING, STARTING]) {
+    const cluster = database(VolumePolicy.WAIT);
+    const id = cluster.move("data", "b");
+    cluster.reach(id, phase);
+    cluster.removeNode("a");
+    cluster.settle();
+    assert.deepEqual(
+      [cluster.moveOf(id).phase, cluster.running("db").map(({ nodeId }) => nodeId)],
+      phase === STARTING ? [COMPLETE, ["b"]] : [FAILED, []],
+    );
+    assert.deepEqual(cluster.view.volumeJobs.all(), []);
+  }
+});
+
+test("after the target is lost at the commit, the task waits until the source's copy is chosen", () => {
+  for (const lose of ["lose", "removeNode"] as const) {
+    const cluster = database();
+    const id = cluster.move("data", "b");
+    cluster.reach(id, STARTING);
+    cluster[lose]("b");
+    cluster.settle();
+    assert.match(cluster.moveOf(id).error, /"tsswarm volume use data host-a"$/);
+    assert.deepEqual(cluster.running("db"), []);
+    cluster.commit((tx) => useVolume(tx, UseVolumeRequest.create({ name: "data", nodeRef: "a" })));
+    cluster.settle();
+    assert.equal(cluster.first("db").nodeId, "a");
+  }
 });

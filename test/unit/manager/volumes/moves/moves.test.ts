@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startMove } from "../../../../../manager/control/volumes/move.ts";
 import { why } from "../../../../../manager/control/why/why.ts";
 import { serviceProgressOf } from "../../../../../manager/stacks/service-progress.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
@@ -10,7 +11,15 @@ import { isCompleted } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../../../proto/model/volume/move.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
-import { COMPLETE, COPYING, FINISHING, MoveCluster, PREPARING, STOPPING } from "../../../../support/move-cluster.ts";
+import {
+  COMPLETE,
+  COPYING,
+  FINISHING,
+  MoveCluster,
+  PREPARING,
+  STARTING,
+  STOPPING,
+} from "../../../../support/move-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
 
@@ -234,7 +243,6 @@ test("a move that cannot work is rejected with the reason", () => {
   cluster.addCopy("share", "a", { shared: true });
   assert.throws(() => cluster.move("share", "b"), /shared storage or belongs to a plugin/);
   assert.throws(() => cluster.move("nothing", "b"), /no node has a volume nothing/);
-  assert.throws(() => cluster.move("data", "a"), /already on host-a/);
   assert.throws(() => cluster.move("data", "c", "b"), /node host-b has no volume data/);
   assert.throws(() => cluster.cancel("data"), /not being moved/);
   cluster.start(
@@ -243,4 +251,37 @@ test("a move that cannot work is rejected with the reason", () => {
   );
   assert.throws(() => cluster.move("v1", "a"), /17 volumes would have to move together/);
   assert.equal(cluster.move("data", "b"), cluster.move("data", "b"));
+});
+
+test("a repeated request succeeds once the task runs on the target, and never for an unusable copy", () => {
+  const cluster = database();
+  cluster.move("data", "b");
+  cluster.settle();
+  const repeat = (fromRef = ""): number =>
+    cluster.commit((tx) => startMove(tx, { name: "data", nodeRef: "b", fromRef }, "again")).phase;
+  assert.deepEqual([repeat(), repeat("a"), cluster.view.volumeMoves.count()], [COMPLETE, COMPLETE, 1]);
+  assert.throws(() => cluster.move("data", "a", "a"), /is a stale copy/);
+  cluster.report(cluster.first("db"), TaskState.FAILED);
+  assert.equal(repeat(), STARTING);
+  cluster.settle();
+  assert.deepEqual([cluster.moveOf("again").phase, cluster.first("db").nodeId], [COMPLETE, "b"]);
+  cluster.move("data", "c");
+  assert.throws(repeat, /is being moved to host-c/);
+  cluster.cancel("data");
+  cluster.lose("b");
+  assert.throws(repeat, /already on host-b, but node host-b is down/);
+});
+
+test("a service that is removed and deployed again during a move finds its data", () => {
+  for (const phase of [PREPARING, COPYING, STOPPING, FINISHING, STARTING])
+    for (const rounds of [1, 3, 30]) {
+      const cluster = database(VolumePolicy.EMPTY);
+      const id = cluster.move("data", "b");
+      cluster.reach(id, phase);
+      cluster.removeService("db");
+      for (let round = 0; round < rounds; round += 1, cluster.step()) cluster.run();
+      cluster.createService("db2", specOf("db", [DATA]));
+      cluster.settle();
+      assert.deepEqual([cluster.moveOf(id).error, cluster.first("db2").nodeId], ["", "b"]);
+    }
 });

@@ -34,7 +34,12 @@ function actionsOf(cluster: MoveCluster, random: Random, policy: VolumePolicy): 
     const hasHome = cluster.view.volumes.byNode(id).some(({ homeOf }) => homeOf.length > 0);
     if (policy === VolumePolicy.WAIT || !hasHome) cluster.lose(id);
   };
+  const exclude = (): void => {
+    const constraints = policy === VolumePolicy.WAIT ? [`node.id!=${node()}`] : [];
+    cluster.updateService("db", () => specOf("db", [local("data"), local("wal")], { constraints }));
+  };
   return [
+    exclude,
     move,
     move,
     move,
