@@ -4,8 +4,8 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
 import { hasMoveFailed } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isPausedByMove } from "../volumes/moves/holds.ts";
 import type { PlacementRequest } from "./filters.ts";
+import { isPausedByMove } from "./move-pause.ts";
 
 /** An update that waited for a volume move replaces the move's pending task within this time after the failure. */
 const RETURN_WINDOW_MS = 60_000;

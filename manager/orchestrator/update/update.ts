@@ -11,10 +11,10 @@ import { TaskState, isServing, isTerminal, wantsToRun } from "../../../proto/mod
 import { UPDATE_CAUSE, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
+import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { isPausedByMove } from "../../volumes/moves/holds.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";

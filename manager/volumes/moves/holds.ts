@@ -2,8 +2,7 @@
 
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
-import { drainMovesVolumes, hasMoveFailed, isMoveActive, isPausing } from "../../../proto/model/volume/move.ts";
+import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
@@ -17,15 +16,6 @@ export function followsMove(tx: ReadTx, service: NormalizedService): boolean {
     .filter((node) => drainMovesVolumes(node) && node.status.state !== NodeStatus_State.DOWN)
     .flatMap(({ id }) => tx.volumes.byNode(id))
     .some(({ homeOf, name }) => homeOf.includes(spec.name) || (homeOf.length > 0 && isMounted(name)));
-}
-
-/**
- * Whether a move keeps the service's tasks at their versions: while they are stopped and, if it fails, until they run on
- * the source again. A later change of the service ends that wait, because it may be what lets them start.
- */
-export function isPausedByMove(tx: ReadTx, service: NormalizedService): boolean {
-  if (tx.volumeMoves.count() === 0) return false;
-  return movesOf(tx, service).some((move) => isPausing(move) || isReturning(tx, service, move));
 }
 
 /** Returns the node on which the tasks that a move has stopped must start again, even if the volume has no home. */
@@ -51,15 +41,6 @@ export function blocksDrain(tx: ReadTx, move: NormalizedVolumeMove): boolean {
 
 function movesOf(tx: ReadTx, { spec }: NormalizedService): NormalizedVolumeMove[] {
   return tx.volumeMoves.all().filter(({ services }) => services.includes(spec.name));
-}
-
-function isReturning(tx: ReadTx, service: NormalizedService, move: NormalizedVolumeMove): boolean {
-  const { committed, phaseAtMs, stoppedAtMs } = move;
-  if (!hasMoveFailed(move) || committed || stoppedAtMs === 0 || service.meta.updatedAtMs > phaseAtMs) return false;
-  return tx.tasks
-    .byService(service.id)
-    .filter(({ desiredState, status }) => wantsToRun(desiredState) && status.state < TaskState.RUNNING)
-    .some(({ meta, specVersion }) => meta.createdAtMs >= stoppedAtMs && specVersion !== service.specVersion);
 }
 
 /** Whether a failed move stopped the service's tasks, and none has run since. */
