@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runProgram } from "../cluster/support/program.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { backups } from "./support/backups.ts";
 import { checkCopies, deployPgbench } from "./support/copies.ts";
 import { DatabaseLab, VOLUME } from "./support/database-lab.ts";
@@ -34,7 +35,7 @@ test("every backup of a sized volume under pgbench recovers", async () => {
   await checkCopies(database, image, await backups(database));
 });
 
-test("a failover keeps every replicated row, and the returning node becomes the replica", async (t) => {
+test("a failover keeps every replicated row, and the returning node keeps its copy as a snapshot", async (t) => {
   t.after(() => ledger.stop());
   const { node } = await database.task();
   ledger.start();
@@ -50,7 +51,11 @@ test("a failover keeps every replicated row, and the returning node becomes the 
   await ledger.untilWritable();
 
   await machines.start(node);
-  assert.equal(await nextReplica(), node);
+  await eventually(async () => {
+    const { stdout } = await machines.attempt(["volume", "snapshots", VOLUME, "--format", "{{.Kind}}"], node);
+    return /^kept$/m.test(stdout) || undefined;
+  });
+  assert.notEqual(await nextReplica(), replica);
   assert.deepEqual(await database.task(), task);
   await ledger.verify();
   await ledger.amcheck();
