@@ -33,6 +33,7 @@ type Unary = Exclude<keyof ClusterControl, Streamed>;
 export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
   "getRestore",
+  "getFailover",
   "listNodes",
   "getNode",
   "listJoinTokens",

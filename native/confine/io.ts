@@ -12,8 +12,8 @@ export interface ProcessIo {
 export function programIo(helperPid: number | undefined): ProcessIo | undefined {
   try {
     const text = readFileSync(`/proc/${firstChild(firstChild(String(helperPid)))}/io`, "utf8");
-    const counter = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(text)?.[1] ?? 0);
-    return { readBytes: counter("rchar"), writtenBytes: counter("wchar") };
+    const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(text)?.[1] ?? 0);
+    return { readBytes: field("rchar"), writtenBytes: field("wchar") };
   } catch {
     // It has not started or has exited, or the kernel lacks these files.
     return undefined;

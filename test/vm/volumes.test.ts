@@ -3,8 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Machine } from "./support/machine.ts";
 import { bootPair, formCluster, installDeb } from "./support/pair.ts";
-import { isRunning, untilTasks } from "./support/tasks.ts";
+import { type Task, isRunning, untilTasks } from "./support/tasks.ts";
 import { DEMO } from "./support/web-service.ts";
 
 const VOLUMES = "/var/lib/tsswarm/volumes";
@@ -12,9 +13,9 @@ const VOLUMES = "/var/lib/tsswarm/volumes";
 const pair = await bootPair("debian-13");
 const { first, second, both } = pair;
 
-const sumOf = (machine, volume) => machine.must(`sha256sum < ${VOLUMES}/${volume}/_data/file`);
+const sumOf = (machine: Machine, volume: string) => machine.must(`sha256sum < ${VOLUMES}/${volume}/_data/file`);
 
-async function create(machine, volume, options = "") {
+async function create(machine: Machine, volume: string, options = "") {
   const node = `node.hostname==${machine.name}`;
   const script = "[ -e /data/file ] || head -c 2000000 /dev/urandom > /data/file; trap exit TERM; sleep 9999 & wait";
   const flags = ["--name", volume, "--constraint", node, "--mount", `source=${volume},target=/data${options}`];
@@ -25,8 +26,9 @@ async function create(machine, volume, options = "") {
 }
 
 /** Waits for a task on the second machine that is not one of `earlier`. */
-function untilRestarted(service, earlier) {
-  const isNew = (task) => isRunning(task) && task.Node === second.name && !earlier.some(({ ID }) => ID === task.ID);
+function untilRestarted(service: string, earlier: readonly Task[]) {
+  const isNew = (task: Task) =>
+    isRunning(task) && task.Node === second.name && !earlier.some(({ ID }) => ID === task.ID);
   return untilTasks(first, service, (tasks) => tasks.some(isNew));
 }
 

@@ -50,7 +50,8 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
   "full-disk": async ({ database, resume, target }) => {
     const free = await fillDisk(database.machines.lab.lab, target);
     resume();
-    await sleep(FULL_MS).finally(free);
+    await sleep(FULL_MS);
+    await free();
   },
 };
 

@@ -14,6 +14,7 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
+import { assignedId } from "../../support/assignments.ts";
 
 test("init creates a cluster with one manager and a manager certificate", async () => {
   const group = new ManagerGroup({ seed: 1 });
@@ -68,7 +69,7 @@ test("a service gets tasks on the registered node, and is running when its agent
   assert.deepEqual((await take()).changes, []);
   await group.settle(manager.control.createService({ spec: webSpec() }, LOCAL));
   const tasks = new Set<string>();
-  while (tasks.size < 3) for (const { item } of (await take()).changes) tasks.add(item?.value.id ?? "");
+  while (tasks.size < 3) for (const change of (await take()).changes) tasks.add(assignedId(change) ?? "");
   const updates = [...tasks].map((taskId) => ({
     taskId,
     status: { ...TaskStatus.create(), state: TaskState.RUNNING },

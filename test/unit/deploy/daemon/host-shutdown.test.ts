@@ -17,7 +17,7 @@ function openNode(t: TestContext) {
   t.after(() => rmSync(dir, { recursive: true }));
   const options = parseDaemonOptions(["--state-dir", dir, "--cgroup-parent", dir]);
   const engine = { list: () => [], shutDown: t.mock.fn(() => Promise.resolve()) };
-  const components = { engine, endBuilds: () => Promise.resolve() };
+  const components = { engine, volumes: {}, endBuilds: () => Promise.resolve() };
   return { dir, engine, node: new SwarmNode({ options, components, clock, logger, random }) };
 }
 

@@ -13,6 +13,7 @@ import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
+import { assignedId } from "../../../support/assignments.ts";
 
 function task(id: string, state: TaskState, change: Partial<Task> = {}): NormalizedTask {
   return normalizeTask(
@@ -90,10 +91,7 @@ test("the first set holds exactly the node's assigned tasks, including exited on
     task("elsewhere", TaskState.RUNNING, { nodeId: "n2" }),
   ]);
   assert.equal(message.type, AssignmentsMessage_Type.COMPLETE);
-  assert.deepEqual(
-    message.changes.map((change) => change.item?.value.id),
-    ["assigned", "failed"],
-  );
+  assert.deepEqual(message.changes.map(assignedId), ["assigned", "failed"]);
 });
 
 test("diffs contain only manager decisions, in sequence", () => {
@@ -113,7 +111,7 @@ test("diffs contain only manager decisions, in sequence", () => {
   assert.equal(second?.type, AssignmentsMessage_Type.INCREMENTAL);
   assert.equal(second.appliesTo, complete.resultsIn);
   assert.deepEqual(
-    second.changes.map((change) => [change.action, change.item?.value.id]),
+    second.changes.map((change) => [change.action, assignedId(change)]),
     [
       [AssignmentChange_Action.UPDATE, "a"],
       [AssignmentChange_Action.UPDATE, "b"],
@@ -122,7 +120,7 @@ test("diffs contain only manager decisions, in sequence", () => {
   const third = set.difference(new Set(["a"]), () => undefined);
   assert.equal(third?.appliesTo, second.resultsIn);
   assert.deepEqual(
-    third.changes.map((change) => [change.action, change.item?.value.id]),
+    third.changes.map((change) => [change.action, assignedId(change)]),
     [[AssignmentChange_Action.REMOVE, "a"]],
   );
 });

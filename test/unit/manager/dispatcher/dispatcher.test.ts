@@ -9,9 +9,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import {
-  AssignmentChange_Action,
   AssignmentsMessage_Type,
-  type AssignmentsMessage,
   type SessionMessage,
   type TaskStatusUpdate,
 } from "../../../../proto/gen/dispatcher.ts";
@@ -30,6 +28,7 @@ import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { summary } from "../../../support/assignments.ts";
 
 const DESCRIPTION = { ...NodeDescription.create(), hostname: "host-n1", engineVersion: VERSION };
 
@@ -119,13 +118,6 @@ function stateOf({ store }: World, nodeId = "n1"): NodeStatus_State | undefined 
 
 function report(taskId: string, state: TaskState, message = ""): TaskStatusUpdate {
   return { taskId, status: { ...TaskStatus.create(), state, message } };
-}
-
-function summary(message: AssignmentsMessage): unknown[] {
-  return message.changes.map(({ action, item }) => [
-    action === AssignmentChange_Action.UPDATE ? "update" : "remove",
-    item?.value.id,
-  ]);
 }
 
 test("a registered node is ready and described, and stays so while it sends heartbeats", async () => {
