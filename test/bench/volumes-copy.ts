@@ -12,8 +12,8 @@ import { run } from "./support/run.ts";
 import { withSshd } from "./support/sshd.ts";
 import { ratioOf, rounded } from "./support/statistics.ts";
 
-const SMALL_MB = 400;
-const LARGE_MB = 4_000;
+const SMALL_MB = 200;
+const LARGE_MB = 2_000;
 /** Each 100 MB is one large file and this many of 10 kB. */
 const SMALL_FILES = 1_000;
 const RUNS = 3;
