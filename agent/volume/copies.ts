@@ -1,5 +1,7 @@
 // Changes the state of this node's copies: seals, activates and retires them, and pins them while a job reads them.
 
+import { withDeadline } from "../../proto/base/abort.ts";
+import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal } from "./backends.ts";
@@ -10,6 +12,8 @@ import type { CompleteCopy, StagedCopies } from "./staging.ts";
 import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
 import type { VolumeUsers } from "./users.ts";
 
+const FINISH_MS_MAX = 300_000;
+
 interface Pin {
   readonly name: string;
   readonly reason: string;
@@ -17,17 +21,20 @@ interface Pin {
 
 interface CopiesOptions {
   readonly catalog: VolumeCatalog;
+  readonly clock: Clock;
   readonly staging: StagedCopies;
   readonly users: VolumeUsers;
 }
 
 export class LocalCopies implements VolumeCopies {
   readonly #catalog: VolumeCatalog;
+  readonly #clock: Clock;
   readonly #staging: StagedCopies;
   readonly #users: VolumeUsers;
   readonly #pins = new Set<Pin>();
 
-  constructor({ catalog, staging, users }: CopiesOptions) {
+  constructor({ catalog, clock, staging, users }: CopiesOptions) {
+    this.#clock = clock;
     this.#catalog = catalog;
     this.#staging = staging;
     this.#users = users;
@@ -122,8 +129,7 @@ export class LocalCopies implements VolumeCopies {
         await this.#staging.withComplete({ id: work.stagedId, name }, (staged) =>
           staged.inPlace ? this.#activateInPlace(name, copy, signal) : this.#install(staged, { copy, work }, signal),
         );
-      const volume = this.find(name);
-      await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
+      await this.#finish(this.find(name), "open");
     };
     return this.#catalog.withLock(name, activate, signal);
   }
@@ -146,9 +152,16 @@ export class LocalCopies implements VolumeCopies {
       };
       const volume = await this.#catalog.save({ ...record, copy });
       // Otherwise the last container's exit does this.
-      if (!this.#users.needsMounted(name)) await (await this.#catalog.backends.of(record)).retire?.(volume, signal);
+      if (!this.#users.needsMounted(name)) await this.#finish(volume, "retire");
     };
     return this.#catalog.withLock(name, retire, signal);
+  }
+
+  /** Outlasts the job, which the leader removes as soon as the node reports the saved state. */
+  async #finish(volume: StoredVolume, step: "open" | "retire"): Promise<void> {
+    const backend = await this.#catalog.backends.of(volume.record);
+    const deadline = { clock: this.#clock, ms: FINISH_MS_MAX, what: `updating volume ${volume.record.name}` };
+    await withDeadline(deadline, async (signal) => backend[step]?.(volume, signal));
   }
 
   async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {

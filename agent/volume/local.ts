@@ -78,7 +78,12 @@ export class LocalVolumes {
     this.gate = new ReplicaGate(options);
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
-    this.copies = new LocalCopies({ catalog: this.#catalog, staging: this.staging, users: this.#users });
+    this.copies = new LocalCopies({
+      catalog: this.#catalog,
+      clock: options.clock,
+      staging: this.staging,
+      users: this.#users,
+    });
   }
 
   /** Loads the volumes and cleans up after a crash. Call it once, before any other method. */

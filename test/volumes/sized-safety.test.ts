@@ -77,6 +77,16 @@ test("neither a prune nor another copy takes a volume with a kept snapshot, what
   assert.equal(await prune(node), 1);
 });
 
+test("a retirement keeps its snapshot even if the leader removes the job as soon as the new state is reported", async (t) => {
+  const [home] = await replicated(t);
+  const job = new AbortController();
+  t.mock.method(home.volumes.changed, "raise", () => job.abort(new Error("removed")));
+  const work = { lineage: home.volumes.copies.find(NAME).record.copy?.lineage ?? "", epoch: 2, diverged: true };
+  await assert.rejects(home.volumes.copies.retire(NAME, work, job.signal), /removed/);
+  const snapshots = await listVolumeSnapshots(await home.volumes.sized(), NAME, signal);
+  assert.equal(snapshots.at(-1)?.kind, "kept");
+});
+
 test("a move onto a replica does not activate a volume that has taken the replica's place", async (t) => {
   const [home, target] = await replicated(t);
   await target.copy(home, { final: true });
