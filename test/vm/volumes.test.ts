@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Machine } from "./support/machine.ts";
 import { bootPair, formCluster, installDeb } from "./support/pair.ts";
-import { type Task, isRunning, untilTasks } from "./support/tasks.ts";
+import { isRunning, untilTasks } from "./support/tasks.ts";
 import { DEMO } from "./support/web-service.ts";
 
 const VOLUMES = "/var/lib/tsswarm/volumes";
@@ -23,13 +23,6 @@ async function create(machine: Machine, volume: string, options = "") {
   await first.tsswarm("service", "update", "--constraint-rm", node, volume);
   await machine.until(`stat -c %s ${VOLUMES}/${volume}/_data/file`, (size) => size === "2000000\n");
   return sumOf(machine, volume);
-}
-
-/** Waits for a task on the second machine that is not one of `earlier`. */
-function untilRestarted(service: string, earlier: readonly Task[]) {
-  const isNew = (task: Task) =>
-    isRunning(task) && task.Node === second.name && !earlier.some(({ ID }) => ID === task.ID);
-  return untilTasks(first, service, (tasks) => tasks.some(isNew));
 }
 
 test("doctor finds the engines", async () => {
@@ -52,10 +45,10 @@ test("moved volumes survive a power cut right after the move", async () => {
   const sums = { plain: await sumOf(first, "plain"), sized: await create(first, "sized", ",volume-opt=size=200M") };
   for (const volume of ["plain", "sized"]) await first.tsswarm("volume", "move", volume, second.name);
   await second.powerOff();
-  const earlier = (await Promise.all(["plain", "sized"].map((name) => untilTasks(first, name, () => true)))).flat();
   await second.powerOn();
   for (const [volume, sum] of Object.entries(sums)) {
-    await untilRestarted(volume, earlier);
+    // The task keeps its ID if the power failed before its container was on disk.
+    await second.until("tsswarm ps --format {{.Names}}", (names) => names?.includes(`${volume}.1.`) === true);
     assert.equal(await sumOf(second, volume), sum);
   }
 });
