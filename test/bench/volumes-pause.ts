@@ -1,4 +1,4 @@
-// Measures how long a move interrupts a 300 MB PostgreSQL database under pgbench, next to a restart of its task.
+// Measures how long a move interrupts a PostgreSQL database under pgbench, next to a restart of its task.
 
 import { writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,8 +12,8 @@ import { inTurns } from "./support/interleave.ts";
 import type { BenchRow } from "./support/row.ts";
 
 const IMAGE = "tsswarm/postgres:1";
-/** With the write-ahead log, the volume holds about 300 MB. */
-const SCALE = 12;
+/** With the write-ahead log, the volume holds about 270 MB. */
+const SCALE = 10;
 const LOAD_MS = 3_000;
 const RUNS = 5;
 
