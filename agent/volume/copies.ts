@@ -2,7 +2,7 @@
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
@@ -70,7 +70,8 @@ export class LocalCopies implements VolumeCopies {
   /** `verb` is such as "remove". */
   checkUnpinned({ name, verb }: { readonly name: string; readonly verb: string }): void {
     const pin = this.#pins.values().find((each) => each.name === name);
-    if (pin !== undefined) throw failed(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
+    if (pin !== undefined)
+      throw preconditionError(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
   }
 
   seal(name: string, epoch: number, signal: AbortSignal): Promise<StoredVolume> {
@@ -80,7 +81,7 @@ export class LocalCopies implements VolumeCopies {
       const copy = copyOf(record);
       checkCopyable(record);
       if (copy.epoch !== epoch)
-        throw failed(
+        throw preconditionError(
           `cannot move volume ${name}: its copy has epoch ${copy.epoch}, not ${epoch}; start the move again`,
         );
       if (copy.state === "sealed") return volume;
@@ -96,7 +97,7 @@ export class LocalCopies implements VolumeCopies {
   async checkNothingKept(volume: StoredVolume, signal: AbortSignal): Promise<void> {
     const { name } = volume.record;
     if ((await (await this.#catalog.backends.of(volume.record)).hasKept?.(volume, signal)) !== true) return;
-    throw failed(
+    throw preconditionError(
       `the node's volume ${name} has a kept snapshot with changes that no other copy has; see "tsswarm volume snapshots ${name}" there`,
     );
   }
@@ -113,7 +114,7 @@ export class LocalCopies implements VolumeCopies {
     const isUnused =
       copyOf(record).state === "active" && !(await (await this.#catalog.backends.of(record)).hasData(volume));
     if (isUnused) return;
-    throw failed(
+    throw preconditionError(
       `the node already has a volume ${name} with data of its own; remove it there with "tsswarm volume rm ${name}", or use another name or node`,
     );
   }
@@ -141,7 +142,7 @@ export class LocalCopies implements VolumeCopies {
       const { diverged, epoch, lineage, newerEpoch = 0, state } = copyOf(record);
       checkCopyable(record);
       if (lineage !== "" && lineage !== work.lineage)
-        throw failed(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
+        throw preconditionError(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
       const copy: CopyState = {
         state: "retired",
         lineage: work.lineage,
@@ -167,7 +168,7 @@ export class LocalCopies implements VolumeCopies {
   async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
     const volume = this.#catalog.get(name);
     if (volume === undefined)
-      throw failed(
+      throw preconditionError(
         `volume ${name} is missing from this node: restore ${this.#catalog.path(name)}, or choose another copy with "tsswarm volume use"`,
       );
     checkCopyable(volume.record);
@@ -179,7 +180,7 @@ export class LocalCopies implements VolumeCopies {
   async #activateInPlace(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
     const record = this.#catalog.get(name)?.record;
     if (record !== undefined && !isSpare(record))
-      throw failed(
+      throw preconditionError(
         `the replica that received volume ${name} was removed from this node; choose another copy with "tsswarm volume use"`,
       );
     await this.#activateExisting(name, copy, signal);
@@ -214,7 +215,9 @@ export class LocalCopies implements VolumeCopies {
   #checkIdle({ name, verb }: { readonly name: string; readonly verb: string }): void {
     const running = this.#users.running(name);
     if (running.length > 0)
-      throw failed(`cannot ${verb} volume ${name}: it is in use by ${running.join(", ")}; stop that container first`);
+      throw preconditionError(
+        `cannot ${verb} volume ${name}: it is in use by ${running.join(", ")}; stop that container first`,
+      );
   }
 }
 
@@ -223,11 +226,7 @@ export function checkCopyable(record: VolumeRecord): void {
   if (!isExternal(record)) return;
   const where =
     record.driver === undefined ? "on the storage that its options mount" : `stored by plugin ${record.driver}`;
-  throw failed(
+  throw preconditionError(
     `volume ${record.name} cannot be moved, backed up or replaced: its data is ${where}; use that storage's own tools`,
   );
-}
-
-function failed(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

@@ -2,7 +2,7 @@
 // them any time, but only managers have the passphrase that encrypts the state and the time inside it.
 
 import { Readable } from "node:stream";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
@@ -38,10 +38,10 @@ export async function fetchClusterState(
   const { clusterId, createdAtMs, index } = await authenticate(chunks, passphrase).catch((error: unknown) => {
     if (!isSwarmError(error, "InvalidArgument")) throw error;
     const why = "it may be forged, or older than a change of the passphrase";
-    throw failed(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
+    throw preconditionError(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
   });
   if (ref === "" && (clusterId !== listed.clusterId || listed.createdAtMs - createdAtMs > UPLOAD_DELAY_MS_MAX))
-    throw failed(
+    throw preconditionError(
       `${name} is listed as the newest, but holds the state of cluster ${clusterId} from ${new Date(createdAtMs).toISOString()}: a node may have uploaded it again; ${LIST}`,
     );
   return { id: listed.id, clusterId, createdAtMs, index, chunks };
@@ -54,9 +54,9 @@ function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
       "NotFound",
       `the repository has no backup ${ref === "" ? "" : `${ref} `}of a cluster's state; --list shows what it holds`,
     );
-  if (ref !== "" && others.length > 0) throw failed(`backup ${ref} is ambiguous; give more of its ID`);
+  if (ref !== "" && others.length > 0) throw preconditionError(`backup ${ref} is ambiguous; give more of its ID`);
   if (others.some(({ clusterId }) => clusterId !== first.clusterId))
-    throw failed(`the repository holds the states of several clusters; ${LIST}`);
+    throw preconditionError(`the repository holds the states of several clusters; ${LIST}`);
   return first;
 }
 
@@ -65,8 +65,4 @@ async function authenticate(chunks: readonly Uint8Array[], passphrase: string): 
   if (passphrase === "" || Buffer.concat(chunks, ENCRYPTED_BACKUP_HEADER.length).toString() !== ENCRYPTED_BACKUP_HEADER)
     throw new SwarmError("InvalidArgument", "it is not encrypted");
   return decodeBackup(decryptBackup(Readable.from(chunks), passphrase));
-}
-
-function failed(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

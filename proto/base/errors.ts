@@ -51,6 +51,10 @@ export function invalid(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 
+export function preconditionError(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
+}
+
 /** Returns undefined if `compute` throws InvalidArgument. */
 export function unlessInvalid<T>(compute: () => T): T | undefined {
   try {

@@ -4,7 +4,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
@@ -44,14 +44,16 @@ export function restoreHandler(deps: RestoreDeps): JobHandler {
       await copies.checkReplaceable(job.volume, { lineage: "", overwrite: work.overwrite });
       const backup = await findBackup(remote, work.snapshotId, signal);
       if (backup.kind !== "volume")
-        throw failed(`backup ${backup.id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`);
+        throw preconditionError(
+          `backup ${backup.id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`,
+        );
       const manifest = await readManifest(remote, backup, signal);
       const sparse = await writesHoles(remote, signal);
       const needBytes = sparse ? manifest.allocatedBytes : Math.max(manifest.allocatedBytes, backup.sizeBytes);
       const template = restoredVolume(job.volume, manifest, work);
       const capacityBytes = sizedOptions(template.options)?.capacityBytes;
       if (capacityBytes !== undefined && needBytes > capacityBytes)
-        throw failed(
+        throw preconditionError(
           `the backup needs ${printBytes(needBytes)}, but volume ${job.volume} has size ${printBytes(capacityBytes)}; raise the size in the service's mount`,
         );
       const staged = await staging.staged(work.stagedId, template);
@@ -115,11 +117,7 @@ async function extract(
   );
   const found = await countContents(dir, signal);
   if (found.entries !== entries || found.sizeBytes !== sizeBytes)
-    throw failed(
+    throw preconditionError(
       `backup ${id.slice(0, 8)} is incomplete: it has ${found.entries} of ${entries} files and ${found.sizeBytes} of ${sizeBytes} bytes; choose another backup, or recover what it has with plain restic`,
     );
-}
-
-function failed(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

@@ -1,6 +1,6 @@
 // `volume move`: checks and records a move, which the leader's passes then carry out, or cancels one.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import {
   type CancelVolumeMoveRequest,
@@ -157,8 +157,4 @@ function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
   const node = tx.nodes.get(copy.nodeId);
   if (node !== undefined) return node;
   throw preconditionError(`volume ${name} is on ${hostOf(tx, copy)}, which was removed from the cluster`);
-}
-
-function preconditionError(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

@@ -1,6 +1,6 @@
 // `volume use`: makes one copy of a volume its home. Only records change, and the passes then move the tasks.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
@@ -103,8 +103,4 @@ function chosenServices(
   const service = all.includes(serviceRef) ? serviceRef : findService(tx, serviceRef).spec.name;
   if (all.includes(service)) return [service];
   throw preconditionError(`service ${service} needs no home for volume ${name}: ${rule}`);
-}
-
-function preconditionError(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

@@ -1,6 +1,7 @@
 // `volume failover`: promotes replicas in place of their homes. Only records change, and the passes then replace the
 // tasks.
 
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import {
   type FailoverVolumeRequest,
   type FailoverVolumeResponse,
@@ -24,7 +25,7 @@ import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
 import { couldRunOn } from "../../../volumes/replicas/placement.ts";
 import { homedMounts } from "../../../volumes/uses.ts";
 import { findNode } from "../../nodes/nodes.ts";
-import { failed, findSource, promotable, unconfirmedExit } from "./source.ts";
+import { findSource, promotable, unconfirmedExit } from "./source.ts";
 
 interface Promotion {
   readonly source: NormalizedVolumeCopy;
@@ -42,9 +43,9 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
   const unconfirmed = unconfirmedExit(tx, sources);
   const node = requested ?? freshestNode(tx, first, sources);
   const promotions = promotionsOn(tx, sources, node);
-  if (typeof promotions === "string") throw failed(promotions);
+  if (typeof promotions === "string") throw preconditionError(promotions);
   const needsForce = unconfirmed === undefined || force ? "" : `${unconfirmed}, then add --force`;
-  if (needsForce !== "" && !dryRun) throw failed(needsForce);
+  if (needsForce !== "" && !dryRun) throw preconditionError(needsForce);
   const servicesOf = (source: NormalizedVolumeCopy): readonly string[] =>
     isHome(source) ? source.homeOf : new VolumeNames(tx, homedMounts).on(node)(source.name);
   const response = {
@@ -84,7 +85,7 @@ function freshestNode(
   const [best] = usable.sort((a, b) => b.epoch - a.epoch || b.atMs - a.atMs);
   if (best !== undefined) return best.node;
   const reasons = choices.flatMap(({ promotions }) => (typeof promotions === "string" ? [promotions] : []));
-  throw failed(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
+  throw preconditionError(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
 }
 
 /** Returns the reason instead if the node cannot take over. */

@@ -1,6 +1,6 @@
 // Finds what a failover replaces, and checks that nothing can still write to it.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
@@ -34,11 +34,11 @@ export function findSource(tx: ReadTx, name: string, nodeId: string | undefined)
   const current = sources.filter(isPrimary);
   const [source, ...others] = [onNode, current, sources].find((list) => list.length > 0) ?? [];
   if (source === undefined)
-    throw failed(
+    throw preconditionError(
       `volume ${name} has no complete replica: restore a backup with "tsswarm volume restore ${name}", or choose another copy with "tsswarm volume use ${name} NODE"`,
     );
   if (others.length === 0) return source;
-  throw failed(
+  throw preconditionError(
     `the volumes ${name} on ${nodesOf(tx, [source, ...others])} are unrelated: choose a replica with --node`,
   );
 }
@@ -64,13 +64,13 @@ export function unconfirmedExit(tx: ReadTx, sources: readonly NormalizedVolumeCo
     return `${what} may still be writing to volume ${name} on ${host}: make sure that ${host} is off`;
   }
   if (state !== NodeStatus_State.READY)
-    throw failed(`node ${host} has not reported yet: try again when it is ready or down`);
+    throw preconditionError(`node ${host} has not reported yet: try again when it is ready or down`);
   const isLost = sources.some(({ missing }) => missing);
   const move = `the home of volume ${name} on ${host} is available: move it without loss with "tsswarm volume move ${name} NODE"`;
   if (writer === undefined || (isLost && !hasStarted(writer)))
     return isLost ? undefined : `${move}. To give up its latest changes instead, make sure that nothing uses it`;
   const stop = `stop task ${taskName(writer)} with "tsswarm service scale ${writer.serviceName}=0"`;
-  throw failed(isLost ? `volume ${name} is still in use on ${host}: ${stop}` : `${move}, or ${stop}`);
+  throw preconditionError(isLost ? `volume ${name} is still in use on ${host}: ${stop}` : `${move}, or ${stop}`);
 }
 
 function mountsAny(task: NormalizedTask, copies: readonly NormalizedVolumeCopy[]): boolean {
@@ -83,8 +83,4 @@ function mountsAny(task: NormalizedTask, copies: readonly NormalizedVolumeCopy[]
 function mayWrite({ desiredState, status }: NormalizedTask): boolean {
   if (status.state === TaskState.ORPHANED) return true;
   return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
-}
-
-export function failed(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
 }

@@ -228,7 +228,7 @@ test("each slot fails over on its own, to the freshest complete replica", () => 
 
 test("in any history, tasks start only on the latest promoted copy, and the replica comes back", () => {
   const node = fc.constantFrom("a", "b", "c");
-  const kind = fc.constantFrom("lose", "return", "failover", "break", "mend", "crash", "leader", "wait");
+  const kind = fc.constantFrom("lose", "return", "failover", "fail jobs", "recover", "crash", "leader", "wait");
   const events = fc.array(fc.tuple(kind, node, fc.nat(8)), { minLength: 5, maxLength: 20 });
   const check = (history: readonly (readonly [string, string, number])[]): void => {
     const cluster = running(undefined, VolumePolicy.EMPTY);
@@ -250,8 +250,8 @@ test("in any history, tasks start only on the latest promoted copy, and the repl
       if (event === "lose") cluster.lose(steps % 2 === 0 ? home : id);
       else if (event === "return") cluster.bringBack(id);
       else if (event === "failover") failover();
-      else if (event === "break") cluster.broken.set(id, "broken");
-      else if (event === "mend") cluster.broken.delete(id);
+      else if (event === "fail jobs") cluster.broken.set(id, "broken");
+      else if (event === "recover") cluster.broken.delete(id);
       else if (event === "crash") for (const task of cluster.running("db")) cluster.report(task, TaskState.FAILED);
       else if (event === "leader") cluster.newLeader();
       cluster.nowMs += event === "wait" ? REPLACE_AFTER_MS : 1_000;
