@@ -339,7 +339,8 @@ test("on a disk without a free block or inode, a removal is remembered and frees
   for (let at = 0; statfsSync(disk).ffree > 0; at += 1) writeFileSync(join(mountpoint, `${at}`), "");
   await volumes.remove("data", bound());
   await spinUntil(() => readdirSync(join(disk, ".tmp")).length === 0);
-  assert.equal(statfsSync(disk).bfree, statfsSync(disk).blocks);
+  // The kernel frees a file's blocks after it has removed its name.
+  await spinUntil(() => statfsSync(disk).bfree === statfsSync(disk).blocks);
   assert.deepEqual((await open("full")).removals(), [{ name: "data" }]);
 });
 
