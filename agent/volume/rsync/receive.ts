@@ -12,6 +12,7 @@ import { type CopyTarget, checkExit, ranOutOfSpace, startReceiver } from "./comm
 import { readManifest, readOffer, readSize } from "./messages.ts";
 import { Mirror } from "./mirror.ts";
 import { checkPlain } from "./plain.ts";
+import { WriteBehind } from "./write-behind.ts";
 
 export interface Receiving {
   readonly copies: Pick<VolumeCopies, "checkReplaceable">;
@@ -30,6 +31,7 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
   checkPlain(template);
   await copies.checkReplaceable(name, { lineage, overwrite: false });
   const mirror = new Mirror((await staging.staged(work.stagedId, template)).path);
+  const writes = new WriteBehind(() => syncFileSystem(mirror.data, signal));
   try {
     await mirror.open();
     await mirror.receive(readManifest(pipe));
@@ -39,9 +41,14 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     const totalBytes = Math.max(0, wanted.bytes - kept.bytes);
     const report = (bytes: number): void => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes });
     report(0);
-    await runRsync(receiving, { to: mirror.data, sparse: wanted.sparseFiles > 0, onProgress: report }, signal);
+    const onCopied = (bytes: number): void => {
+      writes.received(bytes);
+      report(bytes);
+    };
+    await runRsync(receiving, { to: mirror.data, sparse: wanted.sparseFiles > 0, onProgress: onCopied }, signal);
     report(totalBytes);
   } catch (error) {
+    await writes.settled();
     if (!isDiskFull(error)) throw error;
     await mirror.clear(signal);
     throw new SwarmError(
@@ -51,7 +58,7 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     );
   }
   // Syncing after every pass leaves little for the final one.
-  await syncFileSystem(mirror.data, signal);
+  await writes.finish();
   if (!work.final) return;
   await mirror.close();
   await staging.complete(work.stagedId);
