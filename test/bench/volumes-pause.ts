@@ -12,8 +12,8 @@ import { inTurns } from "./support/interleave.ts";
 import type { BenchRow } from "./support/row.ts";
 
 const IMAGE = "tsswarm/postgres:1";
-/** With the write-ahead log, the volume holds about 270 MB. */
-const SCALE = 10;
+/** With the write-ahead log, the volume holds about 300 MB. */
+const SCALE = 12;
 const LOAD_MS = 3_000;
 const RUNS = 5;
 

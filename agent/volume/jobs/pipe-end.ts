@@ -7,7 +7,12 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { PipeFrame } from "../../../proto/rpc/volume-pipe.ts";
 
-const FRAME_BYTES = 262_144;
+/** Below 128 KiB, from where malloc maps fresh pages for every copy of a frame. */
+const FRAME_BYTES = 98_304;
+/** A write of this size is part of a bulk copy, so more will follow. */
+const BULK_BYTES = 16_384;
+/** How long bulk data waits for its frame to fill. rsync writes 32 KiB at a time, and most of the cost is per frame. */
+const LINGER_MS = 5;
 
 export class PipeEnd {
   /** A chunk must not be modified after it has been written. */
@@ -31,8 +36,9 @@ export class PipeEnd {
         if (!this.#isDiscarding) {
           for (let at = 0; at < chunk.length; at += FRAME_BYTES)
             this.#unsent.push(chunk.subarray(at, at + FRAME_BYTES));
+          const wasEmpty = this.#unsentBytes === 0;
           this.#unsentBytes += chunk.length;
-          this.#written.raise();
+          if (wasEmpty || this.#unsentBytes >= FRAME_BYTES) this.#written.raise();
         }
         if (this.#unsentBytes < FRAME_BYTES) done();
         else this.#resume = done;
@@ -63,8 +69,7 @@ export class PipeEnd {
         if (this.#hasEnded || this.stream.destroyed) return;
         await this.#written.wait(signal);
       }
-      // Chunks that arrive in the same turn of the event loop share a frame.
-      if (this.#unsentBytes < FRAME_BYTES) await this.#clock.sleep(0, signal);
+      await this.#fillFrame(signal);
       let [count, bytes] = [0, 0];
       for (; count < this.#unsent.length && bytes < FRAME_BYTES; count += 1) bytes += this.#unsent[count]?.length ?? 0;
       const chunks = this.#unsent.splice(0, count);
@@ -90,6 +95,21 @@ export class PipeEnd {
     this.#isDiscarding = true;
     this.#unsent.length = 0;
     this.#sent(this.#unsentBytes);
+  }
+
+  /** Small messages wait only for those of the same turn of the event loop, because the peer may be waiting for them. */
+  async #fillFrame(signal: AbortSignal): Promise<void> {
+    let isDue = false;
+    const isReady = (): boolean => isDue || this.#hasEnded || this.#unsentBytes >= FRAME_BYTES;
+    const cancel = this.#clock.after(this.#unsentBytes < BULK_BYTES ? 0 : LINGER_MS, () => {
+      isDue = true;
+      this.#written.raise();
+    });
+    try {
+      while (!isReady()) await this.#written.wait(signal);
+    } finally {
+      cancel();
+    }
   }
 
   #sent(bytes: number): void {
