@@ -70,7 +70,7 @@ test("a drain whose move fails leaves the task running, and succeeds when it is 
   assert.deepEqual(await writersOn("w2"), ["w1", "stopped", "w2", "stopped", "w2"]);
 
   assert.equal((await lab.tsswarm("w2", ["rm", "-f", "user"])).code, 0);
-  await lab.run("node", "drain", "--move-volumes", "--wait", "w2");
+  assert.match(await lab.run("node", "drain", "--move-volumes", "--wait", "w2"), /complete\n$/);
   assert.deepEqual(await writersOn("w1"), ["w1", "stopped", "w2", "stopped", "w2", "stopped", "w1"]);
 });
 

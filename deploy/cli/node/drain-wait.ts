@@ -27,7 +27,7 @@ const LINES_MAX = 20;
 export async function untilDrained(
   context: Context,
   names: ReadonlyMap<string, string>,
-  { force }: { readonly force: boolean },
+  { force, hasMovedVolumes }: { readonly force: boolean; readonly hasMovedVolumes: boolean },
 ): Promise<void> {
   const screen = new Screen(context);
   const tasks = new Map<string, NormalizedTask>();
@@ -57,6 +57,8 @@ export async function untilDrained(
       const quietMs = context.now() - last.atMs;
       const open = view.left + view.stopped.length;
       most = Math.max(most, open);
+      // The tasks have moved with their volumes, and that progress has been shown.
+      if (most === 0 && hasMovedVolumes) return;
       // Obstacles are not shown while tasks are still making progress.
       const reasons = quietMs >= QUIET_MS ? view.blocked.slice(0, LINES_MAX) : [];
       screen.show([`overall progress: ${most - open} out of ${most} tasks moved`, ...reasons]);

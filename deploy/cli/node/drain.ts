@@ -42,8 +42,8 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   }
   if (!wait) return;
   try {
-    if (movesVolumes) await untilDrainMoved(context, names);
-    await untilDrained(context, names, { force });
+    const moves = movesVolumes ? await untilDrainMoved(context, names) : 0;
+    await untilDrained(context, names, { force, hasMovedVolumes: moves > 0 });
     await untilRoutersDrained(context, names);
   } catch (error) {
     if (!context.signal.aborted) throw error;

@@ -26,11 +26,14 @@ export async function untilMoved(context: Context, { id }: VolumeMove): Promise<
   if (failure !== undefined) throw new SwarmError("FailedPrecondition", failureText(failure));
 }
 
-/** Waits for all moves away from the nodes, even after one has failed. `names` maps node IDs to display names. */
-export async function untilDrainMoved(context: Context, names: ReadonlyMap<string, string>): Promise<void> {
+/**
+ * Waits for all moves away from the nodes, even after one has failed, and returns their number. `names` maps node IDs to
+ * display names.
+ */
+export async function untilDrainMoved(context: Context, names: ReadonlyMap<string, string>): Promise<number> {
   const moves = await follow(context, (move) => names.has(move.sourceNodeId) && (move.drain || isMoveActive(move)));
   const failures = moves.filter(hasMoveFailed);
-  if (failures.length === 0) return;
+  if (failures.length === 0) return moves.length;
   const lines = [
     `the drain is not complete: ${failures.length} of ${moves.length} volume ${moves.length === 1 ? "move" : "moves"} failed`,
     ...failures.slice(0, LINES_MAX).map((move) => `  ${failureText(move)}`),

@@ -28,7 +28,10 @@ async function secondsWaited({ isRouted }: { readonly isRouted: boolean }): Prom
     env: {},
     now: () => nowMs,
   } as unknown as Context;
-  await assert.rejects(untilDrained(context, new Map([["n1", "m2"]]), { force: false }), /1 task remains/);
+  await assert.rejects(
+    untilDrained(context, new Map([["n1", "m2"]]), { force: false, hasMovedVolumes: false }),
+    /1 task remains/,
+  );
   return nowMs / 1_000;
 }
 
