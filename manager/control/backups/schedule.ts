@@ -72,11 +72,21 @@ export function checkedBackups(
   return { ...spec, backups: schedules.length === 0 ? undefined : { schedules } };
 }
 
-/** No alert follows, because a volume without a schedule is never overdue. */
-export function endedBackupWarnings(
+/** Warns of the schedules that an update ends or breaks. */
+export function backupWarnings(
   before: NormalizedServiceSpec | undefined,
   after: NormalizedServiceSpec,
 ): readonly string[] {
+  const volumes = new Set(backupSchedulesOf(after).map(({ volume }) => volume));
+  const broken = [...volumes].flatMap((volume) => {
+    const reason = unschedulableReason(after, volume);
+    return reason === undefined ? [] : [`scheduled backups of volume ${volume} may now fail: ${reason}`];
+  });
+  return [...endedWarnings(before, after), ...broken];
+}
+
+/** No alert follows, because a volume without a schedule is never overdue. */
+function endedWarnings(before: NormalizedServiceSpec | undefined, after: NormalizedServiceSpec): readonly string[] {
   const subjects = (spec: Pick<NormalizedServiceSpec, "backups">): ReadonlySet<string> =>
     new Set(backupSchedulesOf(spec).map(({ destination, volume }) => `volume ${volume} to ${destination}`));
   const kept = subjects(after);

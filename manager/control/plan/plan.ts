@@ -18,7 +18,7 @@ import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
-import { endedBackupWarnings } from "../backups/schedule.ts";
+import { backupWarnings } from "../backups/schedule.ts";
 import { effectiveSpec } from "../services/effective.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "../services/networks.ts";
 import { checkedSpec, findService, warningsOf } from "../services/services.ts";
@@ -69,7 +69,7 @@ export async function planService(
     tasks: plannedTasks({ present, future }, (task) => volumeErrorOf(task) !== undefined),
     warnings: [
       ...warningsOf(view, spec, request.imageVolumes),
-      ...endedBackupWarnings(before?.spec, spec),
+      ...backupWarnings(before?.spec, spec),
       ...future.flatMap(dataWarning),
     ],
   };

@@ -18,7 +18,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { endedBackupWarnings } from "../backups/schedule.ts";
+import { backupWarnings } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
@@ -101,7 +101,7 @@ export async function updateService(
   const warnings = [
     ...ignored,
     ...endedCanaryWarnings({ before: found, after: service }),
-    ...endedBackupWarnings(found.spec, service.spec),
+    ...backupWarnings(found.spec, service.spec),
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
   ];
   return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };

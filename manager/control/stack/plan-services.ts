@@ -13,7 +13,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
-import { endedBackupWarnings } from "../backups/schedule.ts";
+import { backupWarnings } from "../backups/schedule.ts";
 import { warningsOf } from "../services/services.ts";
 import { omittedLogWarnings } from "../services/log-warnings.ts";
 import type { Draft } from "./draft.ts";
@@ -64,7 +64,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...omittedLogWarnings(requested, service),
-      ...endedBackupWarnings(draft.real.services.get(service.id)?.spec, service.spec),
+      ...backupWarnings(draft.real.services.get(service.id)?.spec, service.spec),
     ];
     draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));
   });

@@ -4,13 +4,16 @@ import { shortList } from "../../../proto/base/short-list.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { whyUnsupported } from "../jobs.ts";
+import { usesOf } from "../uses.ts";
+import { liveTasksOn } from "./users.ts";
 
 export type BackupSource =
   | { readonly kind: "ready"; readonly copy: NormalizedVolumeCopy }
@@ -33,7 +36,8 @@ export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "servic
   const nodeId = manual?.nodeId ?? "";
   const all = nodeId === "" ? currentCopies(tx, volume) : tx.volumes.byName(volume).filter((c) => c.nodeId === nodeId);
   const own = all.filter(({ homeOf }) => homeOf.some((name) => services.includes(name)));
-  const [copy, ...others] = own.length > 0 ? own : all;
+  const found = own.length > 0 ? own : all;
+  const [copy, ...others] = nodeId === "" ? [...found, ...replicaCopies(tx, volume, found)] : found;
   const impossible = (reason: string): BackupSource => ({ kind: "impossible", reason });
   if (copy === undefined)
     return impossible(
@@ -50,6 +54,21 @@ export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "servic
   return tx.nodes.get(copy.nodeId)?.status.state === NodeStatus_State.READY
     ? { kind: "ready", copy }
     : { kind: "waiting", reason: `node ${hostOf(tx, copy)} has not reported yet` };
+}
+
+/** A service keeps its home when it is scaled up, but its tasks on other nodes then write to their own copies. */
+function replicaCopies(
+  tx: ReadTx,
+  name: string,
+  homes: readonly NormalizedVolumeCopy[],
+): readonly NormalizedVolumeCopy[] {
+  const names = new Set(homes.flatMap(({ homeOf }) => homeOf));
+  const isReplica = (task: NormalizedTask): boolean => {
+    const service = names.has(task.serviceName) ? tx.services.get(task.serviceId) : undefined;
+    if (service === undefined || !wantsToRun(task.desiredState)) return false;
+    return !usesOf(service, task).some((use) => use.name === name);
+  };
+  return tx.volumes.byName(name).filter((copy) => !homes.includes(copy) && liveTasksOn(tx, copy).some(isReplica));
 }
 
 function troubleOf(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {

@@ -224,3 +224,16 @@ test("an update that ends the backups of a volume says so", async (t) => {
   assert.deepEqual(await warningsOf("data"), []);
   assert.match((await warningsOf("data2")).join(), /no longer schedules backups of volume data to disk/);
 });
+
+test("an update after which a schedule cannot work says so", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [local("data")], daily("data"));
+  const warningsOf = async (replicas: number): Promise<string> => {
+    const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
+    const spec = specOf("db", [local("data")], { replicas });
+    return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings.join();
+  };
+  assert.doesNotMatch(await warningsOf(0), /backups/);
+  assert.match(await warningsOf(2), /scheduled backups of volume data may now fail: .*one copy of it on each node/);
+  assert.doesNotMatch(await warningsOf(1), /backups/);
+});

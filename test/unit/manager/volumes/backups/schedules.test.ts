@@ -244,3 +244,23 @@ test("a new leader applies the retention that was pending, unless the reported b
   assert.match(cluster.state("data").cleanupError, /does not find backup 00000003/);
   assert.equal(cluster.backups.length, 2);
 });
+
+test("a backup fails while the replicas of a service that was scaled up write to several copies", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  await cluster.pass(HOUR_MS - (cluster.nowMs % HOUR_MS));
+  cluster.start("db", [local("data")], hourly("data"));
+  cluster.exempt.add("db");
+  cluster.scale("db", 2);
+  await cluster.pass();
+  await cluster.pass(HOUR_MS);
+  assert.equal(cluster.backups.length, 0);
+  assert.match(cluster.state("data").error, /host-a, host-b each have their own volume data/);
+  await cluster.fails("backup data", /each have their own volume data/);
+  cluster.scale("db", 1);
+  await cluster.pass();
+  await cluster.pass(HOUR_MS);
+  assert.deepEqual(
+    cluster.backups.map(({ node }) => node),
+    [cluster.first("db").nodeId],
+  );
+});
