@@ -49,7 +49,7 @@ export async function scaleServices(
         imageVolumes: replicas === 1 ? await imageVolumesOf(context, spec) : undefined,
       }));
       // A service with one replica uses its data exclusively, and its backups depend on that.
-      const mayAffectData = replicas === 1 || service.spec.backups !== undefined;
+      const mayAffectData = replicas === 1 || service?.spec?.backups !== undefined;
       if (mayAffectData) for (const warning of warnings) warn(context, `${ref}: ${warning}`);
       print(context, `${ref} scaled to ${replicas}`);
       scaled.push(convergeTarget(service));

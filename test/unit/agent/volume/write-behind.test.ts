@@ -8,9 +8,9 @@ import { settled } from "../../../support/manual-clock.ts";
 const GIB = 1024 ** 3;
 
 function open() {
-  const flushes: PromiseWithResolvers<void>[] = [];
+  const flushes: PromiseWithResolvers<undefined>[] = [];
   const writes = new WriteBehind(() => {
-    const flush = Promise.withResolvers<void>();
+    const flush = Promise.withResolvers<undefined>();
     flushes.push(flush);
     return flush.promise;
   });
@@ -26,10 +26,10 @@ test("flushes do not overlap, and the last one starts after all data has arrived
   const finished = writes.finish();
   await settled();
   assert.equal(flushes.length, 1);
-  flushes[0]?.resolve();
+  flushes[0]?.resolve(undefined);
   await settled();
   assert.equal(flushes.length, 2);
-  flushes[1]?.resolve();
+  flushes[1]?.resolve(undefined);
   await finished;
 });
 
