@@ -197,7 +197,8 @@ function mountChanges({ digests, directory }: LabFacts): readonly Change[] {
     {
       path: `${volume}volumeOptions`,
       value: { type: "none", o: "bind", device: directory },
-      with: { [`${volume}source`]: "shared" },
+      // A mount that is confined to a stack cannot have driver options.
+      with: { [`${volume}source`]: "shared", [`${volume}volumeStack`]: undefined },
     },
     { path: `${volume}volumeSubpath`, value: "sub" },
     {
