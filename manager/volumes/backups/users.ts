@@ -1,10 +1,11 @@
 // Finds the services and tasks that use a volume with a given name.
 
-import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { mountedBy } from "../moves/tasks.ts";
 import { ANY_SLOT, joiningSlot } from "../names.ts";
 import { homedMounts, nextTaskOf } from "../uses.ts";
 
@@ -43,9 +44,5 @@ export function liveTasksOn(
   return tx.tasks
     .byNode(nodeId)
     .filter(({ status }) => status.state >= TaskState.ASSIGNED && !isTerminal(status.state))
-    .filter((task) =>
-      task.spec.container.mounts.some(
-        (mount) => mount.type === Mount_Type.VOLUME && mountSourceForSlot(mount, task) === name,
-      ),
-    );
+    .filter((task) => mountedBy(task).includes(name));
 }
