@@ -193,6 +193,15 @@ const CONTAINER_ROWS = {
     compose: "custom",
     pretty: "IPC mode",
   },
+  usernsMode: {
+    type: "usernsMode",
+    flag: "--userns <string>",
+    help: 'User namespace to use ("private", "host") (default: the node\'s)',
+    docker: "UsernsMode",
+    outputOnly: true,
+    compose: "custom",
+    pretty: "User namespace",
+  },
   shmBytes: {
     type: "bytes",
     flag: "--shm-size <bytes>",

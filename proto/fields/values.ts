@@ -48,6 +48,7 @@ interface Values {
   endpointMode: EndpointMode;
   pidMode: NamespaceMode;
   ipcMode: NamespaceMode;
+  usernsMode: string;
   restartCondition: Condition;
   strategy: Strategy;
   updateAction: Action;
@@ -144,6 +145,7 @@ const TYPES: {
   endpointMode: enumeration({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR }),
   pidMode: enumeration<NamespaceMode>({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST }),
   ipcMode: enumeration({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST, none: NamespaceMode.NONE }),
+  usernsMode: enumeration<string>({ default: "", private: "private", host: "host" }),
   restartCondition: enumeration({ any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE }),
   strategy: enumeration({ spread: Strategy.SPREAD, binpack: Strategy.BINPACK }),
   updateAction: enumeration({ pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK }),

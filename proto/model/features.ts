@@ -2,6 +2,7 @@
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
+import { TUNNEL_FEATURES } from "./network/features.ts";
 import { VOLUME_FEATURES } from "./volume/features.ts";
 import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
@@ -192,6 +193,7 @@ export const ISOLATION_SETTINGS: readonly Feature[] = Object.entries({
   pidMode: "--pid",
   ipcMode: "--ipc",
   seccomp: "a seccomp profile for a service",
+  usernsMode: "--userns",
 }).map(([field, what]) => ({
   level: 3,
   what,
@@ -203,6 +205,14 @@ export const ISOLATION_SETTINGS: readonly Feature[] = Object.entries({
   otherwise: "refuse",
   onNodes: true,
 }));
+
+/** Every node reports it, so it must not be what prevents a downgrade. */
+export const USER_NAMESPACE_SUPPORT: Feature = {
+  level: 3,
+  what: "a node's support for user namespaces",
+  fields: ["Node.description.userNamespaces?"],
+  otherwise: "leave out",
+};
 
 /** Deployment steps hold service specs, which "TaskSpec" does not cover. */
 function mountFields(...names: readonly string[]): readonly string[] {
@@ -307,6 +317,7 @@ export const FEATURES: readonly Feature[] = [
   VOLUME_POLICY,
   ...VOLUME_FEATURES,
   NETWORK_ISOLATION,
+  ...TUNNEL_FEATURES,
   HOST_ANSWERS,
   LOCAL_IMAGE,
   STANDBYS,
@@ -321,6 +332,7 @@ export const FEATURES: readonly Feature[] = [
   DOCKER_FORM,
   IPAM_OPTIONS,
   ...ISOLATION_SETTINGS,
+  USER_NAMESPACE_SUPPORT,
   ...ROUTE_FEATURES,
 ];
 

@@ -139,7 +139,7 @@ function ofCluster(network: Network): KnownNetwork {
   return { ...normalizeNetwork(network), scope: networkScope(network), auxiliary: {} };
 }
 
-function ofEntry({ gateways, id, mtu, subnets, vni, ...spec }: NetworkEntry): Network {
+function ofEntry({ encrypted: _, gateways, id, mtu, subnets, vni, ...spec }: NetworkEntry): Network {
   const ipam = subnets.map((subnet, at) => ({ subnet, ipRange: subnet, gateway: gateways[at] ?? "" }));
   return { ...Network.create({ id, mtu, vni }), ipam, spec: NetworkSpec.create({ ...spec, ipv6: subnets.length > 1 }) };
 }

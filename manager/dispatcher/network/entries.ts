@@ -63,6 +63,7 @@ export function networkEntry(network: Network, { path }: { readonly path: PathMt
     // A macvlan network has the MTU of its parent device.
     mtu: network.mtu === 0 && spec?.driver !== MACVLAN_DRIVER ? mtu : Math.min(network.mtu, mtu),
     options: spec?.options ?? {},
+    encrypted: false,
   };
 }
 

@@ -90,6 +90,9 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
     if (mode !== NamespaceMode.PRIVATE && mode !== NamespaceMode.NONE) review.adminOnly("the host's IPC namespace");
   },
   seccomp: "admin",
+  usernsMode: (mode, { review }) => {
+    if (mode === "host") review.adminOnly("the host's user namespace");
+  },
 };
 
 /** Files often drop all capabilities and add back a few of the defaults. */

@@ -1,6 +1,7 @@
 // What viewers see of the stored objects other than services and tasks.
 
 import type * as Objects from "../../../proto/gen/objects.ts";
+import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
 import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
@@ -10,7 +11,7 @@ import { progressText } from "./text.ts";
 
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
-export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel"], {
+export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel", "tunnelKeyGeneration"], {
   meta,
   spec: clusterSpec,
   rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest"], {
@@ -25,22 +26,26 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
 });
 
 export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.NodeDescription>()(
-  ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown"],
+  ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown", "userNamespaces"],
   {
     platform,
     resources,
     dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
     volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),
+    tunnel: maskOf<TunnelSupport>()(["implementation", "publicKey", "nextPublicKey", "localAddr"], {}),
   },
 );
 
-export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(["id", "role", "certExpiresAtMs", "ingressAddresses"], {
-  meta,
-  spec: nodeSpec,
-  description: nodeDescription,
-  status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),
-  managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
-});
+export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
+  ["id", "role", "certExpiresAtMs", "ingressAddresses", "tunnelKeyGeneration"],
+  {
+    meta,
+    spec: nodeSpec,
+    description: nodeDescription,
+    status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),
+    managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
+  },
+);
 
 export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu"], {
   meta,

@@ -96,7 +96,7 @@ export const networkSpec: Mask<Specs.NetworkSpec> = maskOf<Specs.NetworkSpec>()(
 );
 
 export const nodeSpec: Mask<Specs.NodeSpec> = maskOf<Specs.NodeSpec>()(
-  ["name", "labels", "role", "availability", "drainForce", "drainMovesVolumes"],
+  ["name", "labels", "role", "availability", "drainForce", "drainMovesVolumes", "relay"],
   {},
 );
 
@@ -108,6 +108,7 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
   [
     ...(["name", "taskHistoryLimit", "taskHistoryBytes", "taskHistoryAgeMs", "heartbeatPeriodMs"] as const),
     ...(["nodeCertExpiryMs", "nodePruneAfterMs", "dataPathPort", "onVolumeUnavailable", "networkIsolation"] as const),
+    ...(["encryptDataPath", "tunnelPort"] as const),
   ],
   { addressPools, defaultLog: logConfig, router: routerConfig, acme: acmeConfig },
 );

@@ -1,0 +1,26 @@
+// The stored features of encrypted networks. proto/model/features.ts lists them with the others.
+
+import type { Feature } from "../feature-finder.ts";
+
+/** Every node reports it, so it must not be what prevents a downgrade. */
+export const TUNNEL_SUPPORT: Feature = {
+  level: 3,
+  what: "a node's support for encrypted networks",
+  fields: ["Node.description.tunnel?"],
+  otherwise: "leave out",
+};
+
+export const ENCRYPTION: Feature = {
+  level: 3,
+  what: "encrypting traffic between nodes",
+  fields: [
+    "Cluster.spec.encryptDataPath?",
+    "Cluster.spec.tunnelPort?",
+    "Cluster.tunnelKeyGeneration?",
+    "Node.tunnelKeyGeneration?",
+    "Node.spec.relay?",
+  ],
+  otherwise: "refuse",
+};
+
+export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION];
