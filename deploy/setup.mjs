@@ -51,6 +51,7 @@ const PACKAGES = {
   http: [...TEST, "wrk"],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
   volumes: [...TEST, "fuse3", "attr", "acl", ...POSTGRES_LIBRARIES],
+  security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "nginx-light", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
     "qemu-system-x86",
@@ -124,6 +125,7 @@ const TOOLS = {
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   volumes: ["postgresql", "registry-tools"],
+  security: ["postgresql", "dockerd"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble", "postgresql", "sshd"],
 };

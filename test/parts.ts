@@ -255,6 +255,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "security",
+    patterns: ["test/security/**/*.test.ts"],
+    flags: oneByOne(900_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "streams",
     patterns: ["test/streams/**/*.test.ts"],
     flags: oneByOne(1_800_000),
