@@ -21,6 +21,7 @@ import type { AddressPool, GenericResource, RegistryLogin, Ulimit } from "../pro
 import { parseImageReference } from "../proto/model/image/reference.ts";
 import type { ImageRights } from "../proto/model/users/images.ts";
 import type { ReservedPort } from "../proto/model/network/reserved-ports.ts";
+import type { Strict } from "../proto/model/strict.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
 import { RedisSink } from "./redis/sink.ts";
 import { CacheRecords } from "./builder/cache/records.ts";
@@ -99,6 +100,7 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly ipForwardNoDrop: boolean;
   readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
   readonly buildCacheBytes: number | undefined;
+  readonly strict: Strict;
   /** Other ports that the daemon listens on. Containers cannot publish them. */
   readonly daemonPorts: readonly ReservedPort[];
   readonly dockerSocket: string;
@@ -377,6 +379,7 @@ export async function openAgentComponents(
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },
     runDir: join(runDir, "build"),
     cacheBytes: options.buildCacheBytes,
+    strict: options.strict,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
   const jobDeps = {

@@ -3,6 +3,7 @@
 import type { FileWorkers } from "../../native/index.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
+import type { Strict } from "../../proto/model/strict.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
 import type { LayerLease } from "../image/store/build-store.ts";
 import type { Registries } from "../image/content.ts";
@@ -24,6 +25,7 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   readonly loginsFor: ImageProviderOptions["loginsFor"];
   readonly hostPlatform: Platform;
   readonly random: Random;
+  readonly strict: Strict;
 }
 
 export interface Job extends BuilderOptions, WorkGroup {

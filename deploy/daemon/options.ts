@@ -9,6 +9,7 @@ import type { LogLevel } from "../../proto/base/log.ts";
 import type { AddressPool, GenericResource, Ulimit } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
+import { type Strict, parseStrict } from "../../proto/model/strict.ts";
 import { checkUlimit, parseUlimit } from "../../proto/model/task/ulimit.ts";
 import {
   CONFIG_FILE_VARIABLE,
@@ -74,6 +75,7 @@ export interface DaemonOptions {
   readonly imageCleaning: { readonly fromPercent: number; readonly toPercent: number };
   /** Undefined to use a share of the disk. */
   readonly buildCacheBytes: number | undefined;
+  readonly strict: Strict;
   readonly logLevel: LogLevel;
 }
 
@@ -194,6 +196,12 @@ export function daemonCommand(): Command {
       (value: string, all: string[]) => [...all, value],
       [],
     )
+    .option(
+      "--strict <checks>",
+      'Turn on strict security checks (a comma-separated list, or "all")',
+      (value: string, all: string[]) => [...all, value],
+      [],
+    )
     .addOption(
       new Option("--log-level <level>", "Set the logging level")
         .choices(["debug", "info", "warn", "error"])
@@ -227,6 +235,7 @@ function optionsOf(command: Command): DaemonOptions {
     imageGcHighThreshold: string;
     imageGcLowThreshold: string;
     buildCacheSize?: number;
+    strict: readonly string[];
     logLevel: LogLevel;
   }>();
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
@@ -273,6 +282,7 @@ function optionsOf(command: Command): DaemonOptions {
     defaultAddressPools: parseAddressPools(given.defaultAddressPool),
     ...containers,
     ...registries,
+    strict: parseStrict(given.strict),
     logLevel,
   };
 }

@@ -81,6 +81,7 @@ export async function openBuildNode(name: string, cacheBytes?: number): Promise<
     ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),
+    strict: new Set(),
     hostPlatform: { os: "linux", architecture: HOST_ARCHITECTURE, variant: "" },
   });
   const builder = await builds.builder();

@@ -1,0 +1,38 @@
+// The strict checks. Each turns something that is allowed by default, for compatibility, into an error or a safer
+// behavior. docs/reference/strict.md lists them, and a test compares it with this table.
+
+import { SwarmError, invalid } from "../base/errors.ts";
+
+/** Holds the checks that the CLI applies, in the format of `--strict`. */
+export const STRICT_VARIABLE = "TSSWARM_STRICT";
+
+/** What each check does when it is on. */
+export const STRICT_CHECKS = {
+  "backup-encryption": "Rejects cluster backups without a passphrase",
+  "exec-arguments": "Omits the arguments of exec commands from events",
+  "link-local": "Blocks traffic from containers to link-local addresses, such as a cloud's metadata service",
+  "pids-limit": "Limits the processes of containers that set no limit",
+} as const satisfies Readonly<Record<string, string>>;
+
+export type StrictCheck = keyof typeof STRICT_CHECKS;
+
+/** The checks that are on. */
+export type Strict = ReadonlySet<StrictCheck>;
+
+export const NOT_STRICT: Strict = new Set();
+
+const NAMES = (Object.keys(STRICT_CHECKS) as StrictCheck[]).sort();
+
+/** Each text is a comma-separated list of checks, or "all". The result is sorted. Throws InvalidArgument. */
+export function parseStrict(texts: readonly string[]): Strict {
+  const names = texts.flatMap((text) => text.split(",")).map((name) => name.trim());
+  const unknown = names.find((name) => name !== "" && name !== "all" && !Object.hasOwn(STRICT_CHECKS, name));
+  if (unknown !== undefined)
+    throw invalid(`invalid strict check ${JSON.stringify(unknown)}: use "all" or any of ${NAMES.join(", ")}`);
+  return new Set(NAMES.filter((name) => names.includes(name) || names.includes("all")));
+}
+
+/** The error for something that a check rejects. `problem` names the thing and the fix. */
+export function strictError(check: StrictCheck, problem: string): SwarmError {
+  return new SwarmError("FailedPrecondition", `${problem} (strict check "${check}")`);
+}
