@@ -12,7 +12,7 @@ export const STRICT_CHECKS = {
   "exec-arguments": "Omits the arguments of exec commands from events",
   "link-local": "Blocks traffic from containers to link-local addresses, such as a cloud's metadata service",
   "pids-limit": "Limits the processes of containers that set no limit",
-} as const satisfies Readonly<Record<string, string>>;
+} as const;
 
 export type StrictCheck = keyof typeof STRICT_CHECKS;
 
