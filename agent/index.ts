@@ -10,6 +10,7 @@ export { type DockerHost, whyLiteral } from "./container/docker-paths.ts";
 export { createPreparer } from "./container/prepare.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";
+export { type KeyWrapper, readIdentityInfo } from "./identity/files.ts";
 export { type IssuedIdentity, NodeIdentity } from "./identity/identity.ts";
 export { JoinKey } from "./identity/join-key.ts";
 export { joinCluster, renewingIssuer } from "./identity/join.ts";

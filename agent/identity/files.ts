@@ -36,14 +36,29 @@ export interface StoredIdentity {
   readonly managers: readonly string[];
 }
 
+/** Converts between a private key and its stored form, which autolock encrypts on managers. */
+export interface KeyWrapper {
+  /** Call it once the key's certificate is issued, because the role decides. `unlockKey` comes with the certificate. */
+  wrap(keyPem: string, issued: { readonly role: NodeRoleName; readonly unlockKey: string }): Promise<string>;
+  unwrap(stored: string): string;
+}
+
+export const PLAIN_KEYS: KeyWrapper = { wrap: (keyPem) => Promise.resolve(keyPem), unwrap: (stored) => stored };
+
+/** Reads the certificate alone, so it works while the key is locked. Undefined if the node is not in a cluster. */
+export async function readIdentityInfo(dir: string): Promise<IdentityInfo | undefined> {
+  const [certPem, caPem] = await Promise.all([readText(join(dir, CERT)), readText(join(dir, CA))]);
+  return certPem === undefined || caPem === undefined ? undefined : parseIdentity({ certPem, caPem });
+}
+
 /** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
-export async function readIdentity(dir: string): Promise<StoredIdentity | undefined> {
+export async function readIdentity(dir: string, wrapper: KeyWrapper = PLAIN_KEYS): Promise<StoredIdentity | undefined> {
   const certPem = await readText(join(dir, CERT));
   if (certPem === undefined) return undefined;
   try {
     const caPem = await readText(join(dir, CA));
     if (caPem === undefined) throw new Error(`${CA} is missing`);
-    const keyPem = await matchingKey(dir, certPem);
+    const keyPem = await matchingKey(dir, certPem, wrapper);
     const info = parseIdentity({ certPem, caPem });
     return { tls: { certPem, keyPem, caPem }, info, managers: readManagers(await readText(join(dir, METADATA))) };
   } catch (error) {
@@ -55,10 +70,10 @@ export async function readIdentity(dir: string): Promise<StoredIdentity | undefi
   }
 }
 
-/** Stores the key for a pending certificate request. The key never leaves the node. */
-export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
+/** Stores a new key, as `KeyWrapper.wrap` returned it, ahead of its certificate. The key never leaves the node. */
+export async function writeNextKey(dir: string, wrapped: string): Promise<void> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
-  await writeAtomic(join(dir, NEXT_KEY), keyPem, PRIVATE);
+  await writeAtomic(join(dir, NEXT_KEY), wrapped, PRIVATE);
 }
 
 /**
@@ -72,11 +87,6 @@ export async function writeIdentity(dir: string, identity: StoredIdentity): Prom
   await writeAtomic(join(dir, METADATA), `${JSON.stringify(info, null, 2)}\n`, PRIVATE);
   await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
   await promoteKey(dir);
-}
-
-/** Removes a pending key for which no certificate was issued. */
-export async function dropNextKey(dir: string): Promise<void> {
-  await rm(join(dir, NEXT_KEY), { force: true });
 }
 
 /** Removes the certificate first, because the other files are ignored without it. */
@@ -106,10 +116,11 @@ export function parseIdentity(pem: { readonly certPem: string; readonly caPem: s
 }
 
 /** Returns the current key, or the pending key if a crash happened between storing its certificate and renaming it. */
-async function matchingKey(dir: string, certPem: string): Promise<string> {
+async function matchingKey(dir: string, certPem: string, wrapper: KeyWrapper): Promise<string> {
   const certificate = new X509Certificate(certPem);
   for (const name of [KEY, NEXT_KEY]) {
-    const keyPem = await readText(join(dir, name));
+    const stored = await readText(join(dir, name));
+    const keyPem = stored === undefined ? undefined : wrapper.unwrap(stored);
     if (keyPem === undefined || !certificate.checkPrivateKey(createPrivateKey(keyPem))) continue;
     // Promote it now, or the next renewal would overwrite it with a new pending key.
     if (name === NEXT_KEY) await promoteKey(dir);

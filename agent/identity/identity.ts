@@ -4,14 +4,16 @@
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { NodeRoleName, TlsIdentity } from "../../proto/rpc/tls.ts";
 import {
   type IdentityInfo,
+  type KeyWrapper,
+  PLAIN_KEYS,
   type StoredIdentity,
-  dropNextKey,
   parseIdentity,
   readIdentity,
   writeIdentity,
@@ -30,6 +32,8 @@ const SLEEP_MS_MAX = 3_600_000;
 export interface IssuedIdentity {
   readonly certPem: string;
   readonly caPem: string;
+  /** Sent with a manager certificate if autolock is on. */
+  readonly unlockKey?: string | undefined;
 }
 
 /** Gets a certificate for a request, from a remote manager or from the local CA. */
@@ -38,6 +42,8 @@ export type Issuer = (csrPem: string, signal: AbortSignal) => Promise<IssuedIden
 export interface IdentityOptions {
   /** `<state>/node`. */
   readonly dir: string;
+  /** By default, keys are stored unencrypted. */
+  readonly keyWrapper?: KeyWrapper;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -47,6 +53,7 @@ export class NodeIdentity {
   readonly #options: IdentityOptions;
   readonly #listeners: Set<() => void> = new Set();
   readonly #wake: Notifier = new Notifier();
+  readonly #renewals: KeyedLock = new KeyedLock();
   #stored: StoredIdentity;
   /** The role that the cluster last reported. Cleared when a renewal starts. */
   #expected: NodeRoleName | undefined;
@@ -58,7 +65,7 @@ export class NodeIdentity {
 
   /** Returns undefined if this node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
   static async load(options: IdentityOptions): Promise<NodeIdentity | undefined> {
-    const stored = await readIdentity(options.dir);
+    const stored = await readIdentity(options.dir, options.keyWrapper);
     return stored === undefined ? undefined : new NodeIdentity(options, stored);
   }
 
@@ -68,13 +75,13 @@ export class NodeIdentity {
     issue: Omit<Wanted, "before">,
     signal: AbortSignal,
   ): Promise<NodeIdentity> {
-    if ((await readIdentity(options.dir)) !== undefined) {
+    if ((await readIdentity(options.dir, options.keyWrapper)) !== undefined) {
       throw new SwarmError(
         "FailedPrecondition",
         "This node is already part of a swarm. Use `tsswarm swarm leave` to leave this swarm and join another one.",
       );
     }
-    return new NodeIdentity(options, await obtain(options.dir, issue, signal));
+    return new NodeIdentity(options, await obtain(options, issue, signal));
   }
 
   get info(): IdentityInfo {
@@ -105,12 +112,19 @@ export class NodeIdentity {
     if (role !== this.info.role) this.#wake.raise();
   }
 
-  /** Gets a certificate for a new key and switches to it. On failure the old identity remains. */
-  async renew(issuer: Issuer, signal: AbortSignal): Promise<void> {
+  /**
+   * Gets a certificate for a new key and switches to it. On failure the old identity remains. Calls take turns, and
+   * each replaces every stored key, which autolock relies on.
+   */
+  renew(issuer: Issuer, signal: AbortSignal): Promise<void> {
+    return this.#renewals.run("", () => this.#renew(issuer, signal));
+  }
+
+  async #renew(issuer: Issuer, signal: AbortSignal): Promise<void> {
     const before = this.#stored;
     // Clear it first, because a role reported from now on may be newer than the certificate being issued.
     this.#expected = undefined;
-    const renewed = await obtain(this.#options.dir, { issuer, managers: before.managers, before }, signal);
+    const renewed = await obtain(this.#options, { issuer, managers: before.managers, before }, signal);
     this.#stored = renewed;
     for (const listener of this.#listeners) listener();
   }
@@ -178,19 +192,14 @@ interface Wanted {
   readonly before?: StoredIdentity;
 }
 
-async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise<StoredIdentity> {
+async function obtain(options: IdentityOptions, wanted: Wanted, signal: AbortSignal): Promise<StoredIdentity> {
+  const { dir, keyWrapper = PLAIN_KEYS } = options;
   const { keyPem, csrPem } = wanted.key ?? (await newKeyAndRequest());
-  await writeNextKey(dir, keyPem);
-  let issued: IssuedIdentity;
-  let info: IdentityInfo;
-  try {
-    issued = await wanted.issuer(csrPem, signal);
-    info = checked(issued, wanted.before);
-  } catch (error) {
-    await dropNextKey(dir);
-    throw error;
-  }
-  const { certPem, caPem } = issued;
+  const issued = await wanted.issuer(csrPem, signal);
+  const info = checked(issued, wanted.before);
+  const { certPem, caPem, unlockKey = "" } = issued;
+  // Not stored earlier, because a key that turns out to be a manager's must never reach the disk unwrapped.
+  await writeNextKey(dir, await keyWrapper.wrap(keyPem, { role: info.role, unlockKey }));
   const stored = { tls: { certPem, keyPem, caPem }, info, managers: wanted.managers };
   await writeIdentity(dir, stored);
   return stored;

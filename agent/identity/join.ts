@@ -123,7 +123,7 @@ async function issueFrom(
     );
     const caPem = Buffer.from(answer.caCertificatePem).toString();
     checkRoot(caPem, { caDigest: request.caDigest, peer: channel.peer });
-    return { certPem: Buffer.from(answer.certificatePem).toString(), caPem };
+    return { certPem: Buffer.from(answer.certificatePem).toString(), caPem, unlockKey: answer.unlockKey };
   } finally {
     channel.close();
   }

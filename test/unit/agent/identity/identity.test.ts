@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdtemp, readFile, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import type { ClientUnaryCall } from "@grpc/grpc-js";
 import { systemClock } from "../../../../proto/base/clock.ts";
@@ -134,7 +134,7 @@ test("rejects a wrong, outdated or foreign token with a message, and leaves no f
     for (const [token, code, message] of cases) {
       await assert.rejects(async () => joinCluster(joining(dir, server, token), signal), refusedWith(code, message));
     }
-    const left = await readdir(dir);
+    const left = await readdir(dirname(dir));
     assert.deepEqual(left, []);
     assert.equal([...ca.store.view().nodes.all()].length, 0);
   });
