@@ -12,6 +12,7 @@ import { type NormalizedJoinToken, joinTokenState } from "../../proto/model/stor
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { checkRoomFor } from "./join-limits.ts";
 import { roleOfToken } from "./tokens.ts";
 
 interface JoinRequest {
@@ -63,6 +64,7 @@ export function storeAdmitted(
     tx.nodes.update({ ...before, spec, certExpiresAtMs: node.certExpiresAtMs });
     return;
   }
+  checkRoomFor(tx, node.role);
   tx.nodes.create({ ...node, spec: { ...node.spec, labels: stored?.labels ?? {} } });
   if (stored === undefined) return;
   const use = { nodeId: node.id, requestHash: sha256Hex(request.csrPem), abandoned: false };

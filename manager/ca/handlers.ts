@@ -19,6 +19,7 @@ import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { admit, storeAdmitted } from "./admission.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
+import { rejectionLog } from "./join-limits.ts";
 
 export interface NodeCaOptions {
   readonly store: Pick<Store, "update" | "view">;
@@ -45,12 +46,14 @@ export function nodeCaHandlers(options: NodeCaOptions): Handlers<typeof NodeCaSe
 
 class NodeCa {
   readonly #options: NodeCaOptions;
+  readonly #logRejection: (from: string) => void;
   /** Cached until the root key changes. */
   #authority: { readonly keyPem: Uint8Array; readonly opened: Promise<Authority> } | undefined;
   #inProgress = 0;
 
   constructor(options: NodeCaOptions) {
     this.#options = options;
+    this.#logRejection = rejectionLog(options);
   }
 
   cluster(): NormalizedCluster {
@@ -87,8 +90,7 @@ class NodeCa {
       logger.info("a node joined", { node: nodeId, role, from, ...(stored && { token: stored.id }) });
       return response;
     } catch (error) {
-      if (isSwarmError(error, "PermissionDenied"))
-        logger.warn("rejected a join request with an invalid token", { from });
+      if (isSwarmError(error, "PermissionDenied")) this.#logRejection(from);
       throw error;
     }
   }
