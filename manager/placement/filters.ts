@@ -10,6 +10,7 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
+import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
@@ -28,6 +29,7 @@ import {
   rejectedByReplicas,
   rejectedByResources,
   rejectedByState,
+  rejectedByUserns,
 } from "./rejections.ts";
 
 export interface Filter {
@@ -55,6 +57,7 @@ export function filtersFor({ task, placement, returnsTo }: PlacementRequest): re
     constrained(placement.constraints.map(parseConstraint)),
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
+    userNamespaces(task),
     btrfs(task),
     volumeDrivers(task),
     resources(task),
@@ -156,6 +159,16 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
     accepts: ({ node }) => fits(node),
     reason: (count) => `unsupported platform on ${nodes(count)}`,
     refusals: ({ node }) => (fits(node) ? [] : [rejectedByImage(node, offered)]),
+  };
+}
+
+function userNamespaces({ spec }: NormalizedTask): Filter | undefined {
+  if (spec.container.usernsMode !== USERNS_PRIVATE) return undefined;
+  const accepts = ({ node }: NodeLoad): boolean => node.description.userNamespaces === true;
+  return {
+    accepts,
+    reason: (count) => `no support for user namespaces on ${nodes(count)}`,
+    refusals: (load) => (accepts(load) ? [] : [rejectedByUserns(load.node)]),
   };
 }
 

@@ -51,6 +51,13 @@ export function rejectedByLevel(node: NormalizedNode, level: number): Rejection 
   };
 }
 
+export function rejectedByUserns(node: NormalizedNode): Rejection {
+  return {
+    message: "the task needs a user namespace with idmapped mounts: the node does not support them",
+    remedy: `run "tsswarm doctor" on ${nodeName(node)}, and fix what it names`,
+  };
+}
+
 export function rejectedByBtrfs(node: NormalizedNode, volume: string): Rejection {
   return {
     message: `the size of volume ${volume} needs btrfs: the node does not support it`,

@@ -196,7 +196,7 @@ const CONTAINER_ROWS = {
   usernsMode: {
     type: "usernsMode",
     flag: "--userns <string>",
-    help: 'User namespace to use ("private", "host") (default: the node\'s)',
+    help: 'User namespace to use ("private", "host", "default")',
     docker: "UsernsMode",
     outputOnly: true,
     compose: "custom",

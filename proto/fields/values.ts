@@ -20,6 +20,7 @@ import type { AutoscalePolicy } from "../gen/route-specs.ts";
 import { parseAffinity } from "../model/service/affinity.ts";
 import { parseCron } from "../parse/cron.ts";
 import { zoneOffset } from "../model/service/cron-next.ts";
+import { USERNS_HOST, USERNS_PRIVATE } from "../model/task/userns.ts";
 import { VOLUME_POLICIES } from "../model/volume/policy.ts";
 import * as forms from "./text-forms.ts";
 import { parseAutoscale, printAutoscale } from "./autoscale.ts";
@@ -145,7 +146,7 @@ const TYPES: {
   endpointMode: enumeration({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR }),
   pidMode: enumeration<NamespaceMode>({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST }),
   ipcMode: enumeration({ private: NamespaceMode.PRIVATE, host: NamespaceMode.HOST, none: NamespaceMode.NONE }),
-  usernsMode: enumeration<string>({ default: "", private: "private", host: "host" }),
+  usernsMode: enumeration<string>({ default: "", private: USERNS_PRIVATE, host: USERNS_HOST }),
   restartCondition: enumeration({ any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE }),
   strategy: enumeration({ spread: Strategy.SPREAD, binpack: Strategy.BINPACK }),
   updateAction: enumeration({ pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK }),

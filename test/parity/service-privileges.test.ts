@@ -159,3 +159,20 @@ test("each setting keeps tasks off nodes of earlier releases", async () => {
   for (const flag of [...FLAGS, "--security-opt=seccomp=unconfined"])
     assert.equal(levelForTask((await created("cli", { cli: [flag] })).task), 3, flag);
 });
+
+test("userns_mode applies at once if private, and only when allowed if host", async () => {
+  const mode = async (requests: Requests) => (await created("stack", requests)).task.container.usernsMode;
+  assert.equal(await mode({ stack: { userns_mode: "private" } }), "private");
+  assert.equal(await mode({ stack: { userns_mode: "host" } }), "");
+  assert.equal(await mode({ stack: { userns_mode: "host" }, stackFlags: ["--allow=userns"] }), "host");
+  const cluster = await ServiceCluster.start();
+  await cluster.create("stack", { stack: { userns_mode: "keep-id" } });
+  assert.match(cluster.warnings, /userns_mode is ignored: it must be "private" or "host"/);
+});
+
+test("a user namespace excludes privileges that need the host's", async () => {
+  await assert.rejects(
+    created("cli", { cli: ["--userns=private", "--privileged", "--pid=host"] }),
+    /--privileged and --pid host cannot be used in a user namespace: remove them, or use --userns host/,
+  );
+});

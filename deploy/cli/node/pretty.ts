@@ -46,6 +46,7 @@ export function prettyNode(node: NormalizedNode): string {
         ["Operating System", description.platform?.os ?? ""],
         ["Architecture", description.platform?.architecture ?? ""],
         ["Kernel", description.kernelVersion],
+        ["User Namespaces", description.userNamespaces === undefined ? "" : description.userNamespaces ? "Yes" : "No"],
       ],
     ],
     [

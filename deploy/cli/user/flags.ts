@@ -30,6 +30,7 @@ export type SpecOptions = { readonly [Name in `${List}${"" | "Add" | "Rm"}`]?: r
   readonly limitCpu?: Limit;
   readonly limitMemory?: Limit;
   readonly excludeManagers?: boolean;
+  readonly requireUserns?: boolean;
 };
 
 export function addSpecFlags(command: Command, mode: "create" | "update"): Command {
@@ -46,7 +47,8 @@ export function addSpecFlags(command: Command, mode: "create" | "update"): Comma
     .option("--limit-replicas <uint>", total("replicas"), limit(replicas))
     .option("--limit-cpu <decimal>", total("CPUs"), limit(parseCpus))
     .option("--limit-memory <bytes>", total("memory"), limit(parseBytes));
-  return addSwitch(command, { flag: "--exclude-managers", help: "Keep the deployer's tasks off managers" });
+  addSwitch(command, { flag: "--exclude-managers", help: "Keep the deployer's tasks off managers" });
+  return addSwitch(command, { flag: "--require-userns", help: "Run the deployer's tasks in user namespaces" });
 }
 
 /** Throws InvalidArgument if an entry to remove is missing, so that a typing error never leaves access in place. */
@@ -78,6 +80,7 @@ export function changedSpec(before: Spec, options: SpecOptions): Spec {
       nanoCpus: capped(options.limitCpu, limits.nanoCpus),
       memoryBytes: capped(options.limitMemory, limits.memoryBytes),
       excludeManagers: options.excludeManagers ?? limits.excludeManagers,
+      requireUserns: options.requireUserns ?? limits.requireUserns,
     },
   };
 }

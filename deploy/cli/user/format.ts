@@ -31,7 +31,7 @@ export function userRow(user: NormalizedUser, nowMs: number): Row {
 
 export function userJson(user: NormalizedUser, nowMs: number): Json {
   const { credentials, id, meta, spec } = user;
-  const { excludeManagers, memoryBytes, nanoCpus, replicas } = spec.limits;
+  const { excludeManagers, memoryBytes, nanoCpus, replicas, requireUserns } = spec.limits;
   return {
     ID: id,
     Version: { Index: meta.version },
@@ -47,6 +47,7 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
         NanoCPUs: nanoCpus ?? null,
         MemoryBytes: memoryBytes ?? null,
         ExcludeManagers: excludeManagers,
+        RequireUserns: requireUserns,
       },
       Endpoints: spec.endpoints,
     },

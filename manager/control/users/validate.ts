@@ -38,7 +38,10 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
   });
   if (role === UserRole.DEPLOYER && stacks.length === 0)
     throw fieldError("stacks", `deployer ${name} needs at least one stack: specify one, or choose another role`);
-  if (role !== UserRole.DEPLOYER && (stacks.length + allow.length + caps.length > 0 || limits.excludeManagers))
+  if (
+    role !== UserRole.DEPLOYER &&
+    (stacks.length + allow.length + caps.length > 0 || limits.excludeManagers || limits.requireUserns)
+  )
     throw fieldError("role", `stacks, grants and limits apply only to deployers, but the role is ${ROLE_NAMES[role]}`);
   return {
     name,

@@ -4,6 +4,7 @@
 import { errorText } from "../../../proto/base/errors.ts";
 import { type ContainerSpec, NamespaceMode } from "../../../proto/gen/specs.ts";
 import { deviceKey } from "../../../proto/model/task/device.ts";
+import { USERNS_MODES, USERNS_PRIVATE, usernsConflictText, usernsConflicts } from "../../../proto/model/task/userns.ts";
 import { type Field, checkEnum, checkList, checkNumber, checkText, checkUnique, invalidField } from "./fields.ts";
 
 const DEVICES_MAX = 256;
@@ -17,6 +18,13 @@ export function checkIsolation({ path, value: spec }: Field<ContainerSpec>): voi
   const { PRIVATE, HOST } = NamespaceMode;
   checkEnum<NamespaceMode>({ path: `${path}.pid_mode`, value: spec.pidMode }, { PRIVATE, HOST });
   checkEnum({ path: `${path}.ipc_mode`, value: spec.ipcMode }, NamespaceMode);
+  checkUserns({ path: `${path}.userns_mode`, value: spec.usernsMode }, spec);
+}
+
+function checkUserns(field: Field<string>, spec: ContainerSpec): void {
+  if (!USERNS_MODES.includes(field.value)) throw invalidField(field, 'it must be "private" or "host"');
+  const conflicts = field.value === USERNS_PRIVATE ? usernsConflicts(spec) : [];
+  if (conflicts.length > 0) throw invalidField(field, usernsConflictText(conflicts));
 }
 
 function checkDevice(field: Field<string>): void {

@@ -4,6 +4,7 @@
 import { unlessInvalid } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type ServiceSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -49,9 +50,10 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
     warnings.push(`on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${key}`);
     return { ...attachment, aliases: attachment.aliases.filter((alias) => alias !== key) };
   });
+  const usernsMode = container.usernsMode || (user.spec.limits.requireUserns ? USERNS_PRIVATE : "");
   const task = {
     ...spec.task,
-    container: { ...container, mounts },
+    container: { ...container, mounts, usernsMode },
     placement: { ...placement, constraints },
     networks,
   };

@@ -11,6 +11,7 @@ import {
 } from "../../../proto/gen/specs.ts";
 import type { FileKindName } from "../../../proto/model/secrets/files.ts";
 import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
+import { USERNS_HOST } from "../../../proto/model/task/userns.ts";
 import { checkMount, checkStackLabel } from "./mount-rules.ts";
 import { readsLabels } from "./names.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
@@ -91,7 +92,7 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   },
   seccomp: "admin",
   usernsMode: (mode, { review }) => {
-    if (mode === "host") review.adminOnly("the host's user namespace");
+    if (mode === USERNS_HOST) review.adminOnly("the host's user namespace");
   },
 };
 

@@ -1,4 +1,5 @@
-// A deployer's limits: totals of replicas, CPU and memory over their stacks, and the exclusion of managers.
+// A deployer's limits: totals of replicas, CPU and memory over their stacks, the exclusion of managers, and user
+// namespaces.
 
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
@@ -12,6 +13,7 @@ import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../prot
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
@@ -56,7 +58,7 @@ export function avoidsManagers({ placement }: NormalizedTaskSpec): boolean {
 
 /** Checks the settings without which the limits would have no effect. */
 export function checkLimitSettings(review: Review, task: NormalizedTaskSpec): void {
-  const { excludeManagers, memoryBytes, nanoCpus, replicas } = review.user.spec.limits;
+  const { excludeManagers, memoryBytes, nanoCpus, replicas, requireUserns } = review.user.spec.limits;
   const { container, limits } = task;
   if (
     (replicas ?? nanoCpus ?? memoryBytes) !== undefined &&
@@ -65,6 +67,8 @@ export function checkLimitSettings(review: Review, task: NormalizedTaskSpec): vo
     review.reject(`the user has limits, so its stop grace period may not exceed ${STOP_GRACE_MINUTES_MAX}m`);
   if (excludeManagers && !avoidsManagers(task))
     review.reject(`the user's tasks may not run on managers, so it needs the constraint ${NOT_ON_MANAGERS}`);
+  if (requireUserns && container.usernsMode !== USERNS_PRIVATE)
+    review.reject("the user's tasks must run in user namespaces, so it needs --userns private or userns_mode: private");
   if (nanoCpus !== undefined && limits.nanoCpus === 0)
     review.reject("the user's CPUs are limited, so it needs --limit-cpu or deploy.resources.limits.cpus");
   if (memoryBytes === undefined) return;

@@ -7,6 +7,7 @@ export const PRIVILEGES = {
   pid: "pidMode",
   ipc: "ipcMode",
   seccomp: "seccomp",
+  userns: "usernsMode",
 } as const;
 
 export type Privilege = keyof typeof PRIVILEGES;

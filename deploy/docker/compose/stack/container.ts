@@ -26,7 +26,6 @@ export function containerOf(key: string, service: Service, scope: StackScope): C
     labels: stackLabels(scope, service.labels),
     noNewPrivileges: hasNoNewPrivileges(service),
     ...privilegesOf(service, scope),
-    usernsMode: "",
     ...capabilitiesOf(service),
     mounts: mountsOf(service, scope),
     secrets: fileReferences("secret", service, scope),

@@ -5,6 +5,7 @@ import { type ContainerSpec, NamespaceMode } from "../../../../proto/gen/specs.t
 import { type Allowance, PRIVILEGES, type Privilege } from "../../../../proto/model/service/privileges.ts";
 import { normalizeDevice } from "../../../../proto/model/task/device.ts";
 import { seccompProfileOf, seccompSetting } from "../../../../proto/model/task/seccomp.ts";
+import { USERNS_HOST, USERNS_MODES, USERNS_PRIVATE } from "../../../../proto/model/task/userns.ts";
 import { isMapping, locationOf, own, withErrorContext } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
 import type { Service } from "../types.ts";
@@ -12,6 +13,7 @@ import { type StackScope, isSet } from "./scope.ts";
 
 type Privileges = Pick<ContainerSpec, (typeof PRIVILEGES)[Privilege]>;
 
+const KEYS: Readonly<Partial<Record<Privilege, string>>> = { seccomp: "security_opt", userns: "userns_mode" };
 const IPC_MODES: Readonly<Record<string, NamespaceMode>> = { host: NamespaceMode.HOST, none: NamespaceMode.NONE };
 
 /** The privileges that the service requests and the deploy does not allow. */
@@ -22,18 +24,21 @@ export function withheldPrivileges(service: Service, allowed: readonly Allowance
     pid: service.pid === "host",
     ipc: own(IPC_MODES, service.ipc ?? "") !== undefined,
     seccomp: profileOf(service) !== "builtin",
+    userns: service.userns_mode === USERNS_HOST,
   };
   return (Object.keys(requested) as Privilege[]).filter((name) => requested[name] && !allowed.includes(name));
 }
 
 /** The values of keys that are not allowed are neither read nor checked. Throws InvalidArgument. */
 export function privilegesOf(service: Service, { allowed, notes, reading }: StackScope): Privileges {
-  const at = (name: Privilege) => locationOf(service, name === "seccomp" ? "security_opt" : name);
+  const at = (name: Privilege) => locationOf(service, KEYS[name] ?? name);
   for (const name of withheldPrivileges(service, allowed))
     notes.add(at(name), `${name} is ignored: deploy with --allow ${name} to apply it`);
   for (const name of ["pid", "ipc"] as const)
     if (!["", "host", "private", ...(name === "ipc" ? ["none", "shareable"] : [])].includes(service[name] ?? ""))
       notes.add(at(name), `${name} is ignored: a task can share only the host's namespace`);
+  const { userns_mode: userns = "" } = service;
+  if (!USERNS_MODES.includes(userns)) notes.add(at("userns"), 'userns_mode is ignored: it must be "private" or "host"');
   const read = <T>(name: Privilege, value: () => T): T | undefined =>
     allowed.includes(name) ? withErrorContext(at(name), name, value) : undefined;
   const readFile = (path: string): string => reading.files.text(absolutePath(path, reading));
@@ -43,6 +48,8 @@ export function privilegesOf(service: Service, { allowed, notes, reading }: Stac
     pidMode: read("pid", () => service.pid) === "host" ? NamespaceMode.HOST : NamespaceMode.PRIVATE,
     ipcMode: read("ipc", () => own(IPC_MODES, service.ipc ?? "")) ?? NamespaceMode.PRIVATE,
     seccomp: read("seccomp", () => seccompSetting(profileOf(service), readFile)) ?? "",
+    // A private namespace only adds isolation.
+    usernsMode: userns === USERNS_PRIVATE || (userns === USERNS_HOST && allowed.includes("userns")) ? userns : "",
   };
 }
 

@@ -51,7 +51,6 @@ const IGNORED: Readonly<Record<string, string>> = {
   stdin_open: "tasks have no standard input",
   storage_opt: NOT_FOR_SERVICES,
   use_api_socket: "bind mount /var/run/docker.sock instead",
-  userns_mode: "user namespaces are not supported",
   uts: NAMESPACE,
 };
 

@@ -89,13 +89,13 @@ test("update edits lists and limits in their stored form, and a new role drops a
   const grants = "--allow port=80/tcp --allow capability=cap_net_admin --allow image=docker.io/library/nginx";
   await user(`create ci --role deployer --stack a ${grants} --limit-cpu 1.5 --limit-replicas 9 --endpoint Example.com`);
   const edits = "--stack-add b --stack-rm a --allow-rm capability=NET_ADMIN --allow-add bind=/srv//x/../y/*";
-  await user(`update ci ${edits} --limit-cpu unlimited --limit-memory 1g --exclude-managers`);
+  await user(`update ci ${edits} --limit-cpu unlimited --limit-memory 1g --exclude-managers --require-userns`);
   const edited = {
     Name: "ci",
     Role: "deployer",
     Stacks: ["b"],
     Allow: ["port=80", "image=nginx", "bind=/srv/y/*"],
-    Limits: { Replicas: 9, NanoCPUs: null, MemoryBytes: 2 ** 30, ExcludeManagers: true },
+    Limits: { Replicas: 9, NanoCPUs: null, MemoryBytes: 2 ** 30, ExcludeManagers: true, RequireUserns: true },
     Endpoints: ["example.com:2377"],
   };
   assert.deepEqual(await specOf(user, "ci"), edited);
@@ -104,7 +104,7 @@ test("update edits lists and limits in their stored form, and a new role drops a
   assert.match(typo.err, /--allow-rm port=81: user ci has only port=80, /);
   assert.deepEqual(await specOf(user, "ci"), edited);
   await user("update ci --role viewer");
-  const Limits = { Replicas: null, NanoCPUs: null, MemoryBytes: null, ExcludeManagers: false };
+  const Limits = { Replicas: null, NanoCPUs: null, MemoryBytes: null, ExcludeManagers: false, RequireUserns: false };
   assert.deepEqual(await specOf(user, "ci"), { ...edited, Role: "viewer", Stacks: [], Allow: [], Limits });
 });
 
@@ -118,7 +118,11 @@ test("rejects invalid users and stores nothing", async () => {
   const cases = [
     ...each("create --role viewer ", "root self node somebody tsswarm-manager", /reserved/),
     ...each("create --role viewer ", `Root r\u043E\u043Et a(b) a. ${"a".repeat(64)}`, /lower-case letters/),
-    ...each("create ci --role admin --", "stack=a allow=port=80 limit-cpu=1 exclude-managers", /only to deployers/),
+    ...each(
+      "create ci --role admin --",
+      "stack=a allow=port=80 limit-cpu=1 exclude-managers require-userns",
+      /only to deployers/,
+    ),
     ...each(
       `${deployer} --allow `,
       "port node=x host=x* port=0 port=9-8 port=8* volume= volume=a,b volume=a*b",

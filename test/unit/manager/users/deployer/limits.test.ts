@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Cluster } from "../../../../../proto/gen/objects.ts";
+import { normalizeCluster } from "../../../../../proto/model/objects.ts";
 import { CronSchedule_Concurrency, NodeRole, UpdateConfig_Order } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
@@ -113,6 +115,27 @@ test("a user who is excluded from managers gets a constraint, and cannot roll ba
     ["n3", "n3", "n3"],
   );
   await assertDenied(bench.update(service(), { rollbackTo: 1 }), /needs the constraint node.role!=manager/);
+});
+
+test("a user who requires user namespaces gets them, on nodes that have them, and cannot go back", async () => {
+  const bench = await Bench.open();
+  bench.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", needsLevel: 3 }))));
+  for (const id of ["n1", "n2", "n3"])
+    bench.fake.changeNode(id, (node) => ({
+      ...node,
+      description: { ...node.description, engineVersion: "0.3.0", userNamespaces: id === "n2" },
+    }));
+  await bench.createAsAdmin(service());
+  bench.limit({ requireUserns: true });
+  await bench.update(service({ image: "web:2" }, {}, replicas(3)));
+  bench.fake.settle();
+  const tasks = bench.fake.running(bench.service("shop_web").id);
+  assert.deepEqual(
+    tasks.map(({ nodeId, spec }) => `${nodeId} ${spec.container.usernsMode}`),
+    ["n2 private", "n2 private", "n2 private"],
+  );
+  await assertDenied(bench.update(service(), { rollbackTo: 1 }), /needs --userns private/);
+  await assertDenied(bench.update(service({ usernsMode: "host" })), /host's user namespace requires the admin role/);
 });
 
 test("a CPU limit counts as the kernel's smallest quota", async () => {

@@ -47,6 +47,8 @@ test("exec and attach need a task that the user could have started", async () =>
   await assertDenied(enter("shop_web", { ...exec, value: { ...command, privileged: true } }), /--privileged requires/);
   bench.allow("bind=/srv");
   await enter("shop_backup", exec);
+  bench.limit({ requireUserns: true });
+  await assertDenied(enter("shop_web", exec), /it has no user namespace/);
   for (const id of ["n1", "n2", "n3"])
     bench.fake.changeNode(id, (node) => ({ ...node, spec: { ...node.spec, role: NodeRole.MANAGER } }));
   bench.limit({ excludeManagers: true });

@@ -101,7 +101,7 @@ export class Bench extends StackCluster {
   }
 
   limit(limits: Partial<UserLimits>): void {
-    this.changeUser({ limits: { excludeManagers: false, ...limits } });
+    this.changeUser({ limits: { excludeManagers: false, requireUserns: false, ...limits } });
   }
 
   createAsAdmin(spec: ServiceSpec): Promise<unknown> {
