@@ -61,12 +61,16 @@ export interface StartedProgram {
   readonly output: number;
 }
 
-export function startProgram(program: Program): StartedProgram {
+/** `input` is a file descriptor for the process's stdin. */
+export function startProgram(program: Program, input?: number): StartedProgram {
   const fds = [0, 0];
   check(pipe2(fds, O_CLOEXEC), `creating a pipe for ${program.args[0]}`);
   const [readEnd = -1, writeEnd = -1] = fds;
   try {
-    return { pid: launch(program, [[writeEnd, 1]]), output: readEnd };
+    return {
+      pid: launch(program, [[writeEnd, 1], ...(input === undefined ? [] : [[input, 0] as const])]),
+      output: readEnd,
+    };
   } catch (error) {
     closeSync(readEnd);
     throw error;

@@ -1,7 +1,7 @@
 // Implements ContainerRuntime with one shim per container. State that must survive an agent restart is in the
 // container's directory or in the shim, and the objects here are only handles.
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { withDeadline } from "../../proto/base/abort.ts";
@@ -67,11 +67,8 @@ class ShimRuntime implements ContainerRuntime {
       cgroup = cgroups.create(spec.linux.cgroupsPath, spec.linux.resources ?? {});
       createDirectories(options, paths);
       const plan = compilePlan({ ...options, ...paths, cgroup, filter, firstLine });
-      writeFileSync(paths.planPath, plan, { mode: 0o600 });
       writeBundle(spec, paths.bundleDir);
-      const { pid } = await spawnShim(binary, paths.planPath, signal);
-      // The shim has read the plan, and its environment may contain secrets.
-      rmSync(paths.planPath);
+      const { pid } = await spawnShim(binary, { plan, dir: options.dir }, signal);
       if (spec.hooks !== undefined) rmSync(paths.bundleDir, { recursive: true });
       const client = await ShimClient.connect(paths.socketPath, signal);
       return new ShimContainer({ id: options.id, pid, clock, cgroup, client, ...paths });
@@ -126,14 +123,13 @@ class ShimRuntime implements ContainerRuntime {
     return filter;
   }
 
-  /** Removes the cgroup, plan and socket of a container that has exited or failed to be created. */
+  /** Removes the cgroup, bundle and socket of a container that has exited or failed to be created. */
   async #undo(cgroup: Cgroup | undefined, paths: ContainerPaths): Promise<void> {
     const { clock } = this.#deps;
     cgroup?.kill();
     await withDeadline({ clock, ms: REPLY_TIMEOUT_MS, what: "removing the container's cgroup" }, async (signal) =>
       cgroup?.remove(signal),
     );
-    rmSync(paths.planPath, { force: true });
     rmSync(paths.bundleDir, { recursive: true, force: true });
     rmSync(paths.socketPath, { force: true });
   }
@@ -149,7 +145,6 @@ async function tryConnect(path: string, signal: AbortSignal): Promise<ShimClient
 }
 
 export interface ContainerPaths extends OverlayDirs {
-  readonly planPath: string;
   readonly bundleDir: string;
   readonly exitPath: string;
   readonly socketPath: string;
@@ -164,7 +159,6 @@ function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir"
     throw new SwarmError("InvalidArgument", `directory path ${runDir} is too long for Unix sockets; use a shorter one`);
   }
   return {
-    planPath: join(dir, "plan"),
     bundleDir: join(dir, "bundle"),
     exitPath: join(dir, "exit.json"),
     socketPath,

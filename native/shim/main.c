@@ -1,7 +1,7 @@
 /*
- * tsswarm-shim PLAN
+ * tsswarm-shim PLAN [LABEL]
  *   Creates the container, supervises it and records its exit. Prints "R PID SHIM_PID" once it is created, or "E
- *   message". The shim daemonizes, so it is not a child of the agent.
+ *   message". The shim daemonizes, so it is not a child of the agent. LABEL only identifies it in process lists.
  * tsswarm-shim view-running NAMESPACE, tsswarm-shim view-stopped PLAN
  *   See view.h. Prints "ok" and waits, or prints an error message.
  */
@@ -98,7 +98,8 @@ static void survive_oom(void) {
 }
 
 static int set_up(struct shim *shim, const char *plan, struct error *err) {
-    if (detach(shim, err) < 0 || load_plan(&shim->plan, plan, err) < 0 || block_signals(shim, err) < 0 ||
+    /* The plan may be on stdin, which detach() closes. */
+    if (load_plan(&shim->plan, plan, err) < 0 || detach(shim, err) < 0 || block_signals(shim, err) < 0 ||
         listen_on(shim, err) < 0 || open_log(shim, err) < 0)
         return -1;
     survive_oom();
@@ -130,8 +131,8 @@ int main(int argc, char **argv) {
     struct error err;
     if (argc == 3 && strncmp(argv[1], "view-", 5) == 0)
         return run_view(strcmp(argv[1], "view-running") == 0, argv[2]);
-    if (argc != 2) {
-        fprintf(stderr, "usage: tsswarm-shim PLAN\n");
+    if (argc != 2 && argc != 3) {
+        fprintf(stderr, "usage: tsswarm-shim PLAN [LABEL]\n");
         return 2;
     }
     pid_t child = fork();

@@ -1,7 +1,7 @@
 // RUN in real containers: here-documents, mounts, parallel stages, and cleanup after a failed or aborted build.
 
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync, watch } from "node:fs";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
@@ -54,6 +54,22 @@ RUN --mount=type=secret,id=a --mount=type=secret,id=a,dst=/var/run/x/y,uid=7,mod
   );
   assert.equal((await build(dockerfile)).id, id);
   await assert.rejects(build(`${FROM}RUN --mount=type=secret,id=a,required true`), /secret a: not found/);
+});
+
+test("the shim's plan, which has the step's environment, is never written to the state disk", async () => {
+  const written = new Set<string | null>();
+  using watchers = new DisposableStack();
+  await build(`${FROM}RUN --mount=type=secret,id=a,env=A echo plan`, {
+    secret: () => Promise.resolve(Buffer.from("hush")),
+    progress: (event) => {
+      if (event.kind !== "running") return undefined;
+      const watcher = watch(`${dir}/engine/${event.containerId}`, (_, name) => written.add(name));
+      watchers.defer(() => watcher.close());
+      return undefined;
+    },
+  });
+  assert.ok(written.has("exit.json"), [...written].join());
+  assert.ok(!written.has("plan"));
 });
 
 test("SSH_AUTH_SOCK connects to the client's agent while the step runs", async () => {
