@@ -299,6 +299,7 @@ export class ClusterNetworks {
       listeners: [this.#listenAddr],
       dataPathPort: this.#components.self?.dataPathPort ?? 0,
       imagePort,
+      tunnelPort: this.#components.self?.tunnel?.port,
     });
   }
 

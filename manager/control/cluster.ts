@@ -6,6 +6,7 @@ import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
+import { storedEncryption } from "../../proto/model/network/encryption.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
 import { storedAcme } from "../../proto/model/routes/acme.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
@@ -16,6 +17,7 @@ import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
+import { checkEncryptionSettings } from "./networks/encryption.ts";
 import { redactFor } from "./redact.ts";
 import { checkRouterSettings } from "./routes/settings.ts";
 import { fieldError } from "./validate/fields.ts";
@@ -54,6 +56,7 @@ export async function updateCluster(
     });
     storeEabKey(tx, { before: cluster.spec.acme, after: theCluster(tx).spec.acme }, request.acmeEabKey);
     checkRouterSettings(tx, cluster.spec);
+    checkEncryptionSettings(tx, cluster.spec);
     for (const token of tx.joinTokens.all())
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));
@@ -72,6 +75,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
   if (!equalValues(before.addressPools, addressPools)) checkNewPools(addressPools);
   return {
     ...mergeVolumePolicy(after, before),
+    ...storedEncryption(after, before),
     name: after.name || before.name,
     networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
     defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),

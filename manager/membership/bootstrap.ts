@@ -8,6 +8,7 @@ import { Cluster, ManagerStatus_Reachability, Node } from "../../proto/gen/objec
 import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { NETWORK_ISOLATION, VOLUME_POLICY } from "../../proto/model/features.ts";
+import { storedEncryption } from "../../proto/model/network/encryption.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeCluster, normalizeNode } from "../../proto/model/objects.ts";
@@ -72,7 +73,7 @@ export async function bootstrap(
     const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
     const networkIsolation = storedIsolation(spec.networkIsolation, tx.allows(NETWORK_ISOLATION));
     const addressPools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
-    const stored = { ...spec, name: spec.name || CLUSTER_NAME, onVolumeUnavailable, addressPools, networkIsolation };
+    const stored = { ...spec, ...storedEncryption(spec), name: spec.name || CLUSTER_NAME, onVolumeUnavailable, addressPools, networkIsolation };
     tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
     tx.nodes.create(
       normalizeNode({

@@ -48,6 +48,8 @@ export const DEFAULTS = {
   ],
   /** The IANA-registered UDP port for VXLAN. */
   dataPathPort: 4_789,
+  /** WireGuard's UDP port. It avoids Docker Swarm's 7946 and 4789, and the 51820 of users' own VPNs. */
+  tunnelPort: 4_797,
   /** Limits per store transaction, which is one log entry. */
   transactionChangesMax: 200,
   transactionBytesMax: 1_572_864,

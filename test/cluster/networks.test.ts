@@ -45,8 +45,8 @@ test("creates, lists, inspects, prunes and removes networks as Docker does", asy
     /^pool overlaps with other one on this address space: .* of node \w+; /,
   );
   assert.match(
-    await refused("network", "create", "--opt", "encrypted", "b"),
-    /^encrypted networks are not supported: /,
+    await refused("network", "create", "--opt", "encrypted", "--opt", "tsswarm.datapath=direct", "b"),
+    /^the direct datapath cannot be encrypted: /,
   );
   assert.equal(await refused("network", "rm", "ingress"), "ingress is a pre-defined network and cannot be removed");
   assert.equal(await lab.run("network", "prune", "--force", "--filter", "label=tier=b"), "");

@@ -11,6 +11,7 @@ import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { addAcmeOff, changeAcme, readAcme } from "./acme.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
+import { checkEncryptionFlags } from "./encryption.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addUnsupportedCommands } from "./unsupported.ts";
@@ -89,6 +90,7 @@ export function addSwarm(command: Command, context: Context): void {
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
       await checkVolumePolicyKnown(context, [spec]);
       if (spec.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+      await checkEncryptionFlags(context, options);
       await checkDefaultLogFlags(context, options);
       await checkRouterFlags(context, options);
       const made = await local.swarmInit(
@@ -115,6 +117,9 @@ export function addSwarm(command: Command, context: Context): void {
       const { networkIsolation, onVolumeUnavailable } = options;
       if (forceNewCluster && onVolumeUnavailable !== undefined) await changeSettings(context, { onVolumeUnavailable });
       if (forceNewCluster && networkIsolation !== undefined) await changeSettings(context, { networkIsolation });
+      const { encryptDataPath, tunnelPort } = options;
+      if (forceNewCluster && (encryptDataPath ?? tunnelPort) !== undefined)
+        await changeSettings(context, { encryptDataPath, tunnelPort });
       const { defaultLogDriver, defaultLogOpt = [] } = options;
       if (forceNewCluster && defaultLogDriver !== undefined)
         await changeSettings(context, { defaultLogDriver, defaultLogOpt });

@@ -9,6 +9,7 @@ import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
+import { type EncryptionOptions, addEncryptionFlags, checkEncryptionFlags, encryptionOf } from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -32,6 +33,7 @@ export function addSettings(command: Command): Command {
     flag: "--network-isolation",
     help: "Make tasks reachable only through their networks and published ports (default true in new clusters)",
   });
+  addEncryptionFlags(command);
   addDefaultLogFlags(command);
   addRouterFlags(command);
   addAcmeFlags(command);
@@ -58,7 +60,7 @@ export function addSettings(command: Command): Command {
 }
 
 export interface SwarmUpdateOptions
-  extends RouterOptions, AcmeOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions {
+  extends RouterOptions, AcmeOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions, EncryptionOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -75,6 +77,7 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
   const { taskHistoryAge, nodePruneAfter, networkIsolation, onVolumeUnavailable } = options;
   return {
     ...spec,
+    ...encryptionOf(options),
     addressPools: changedPools(spec, poolRequestOf(options)),
     defaultLog: defaultLogOf(options) ?? spec.defaultLog,
     router: changedRouter(spec.router, options),
@@ -99,6 +102,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   });
   await checkVolumePolicyKnown(context, [onDefaults]);
   if (options.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+  await checkEncryptionFlags(context, options);
   await checkDefaultLogFlags(context, options);
   await checkRouterFlags(context, options);
   const webhooks = await readWebhooks(context, options);

@@ -16,6 +16,8 @@ import { Network } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { hasEncryptedOption } from "../../../proto/model/network/encryption.ts";
+import { ENCRYPTED_NETWORKS } from "../../../proto/model/network/features.ts";
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE } from "../../../proto/model/task/networks.ts";
 import { allocateSubnets, poolsOf } from "../../addresses/subnets.ts";
@@ -23,6 +25,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isPredefined, networkPruneFilters, selectNetworks } from "../../../proto/model/network/filters.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
+import { checkNetworkEncryption } from "./encryption.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./usage.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -68,6 +71,8 @@ export async function createNetwork(
 export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
   if (tx.networks.byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
+  checkNetworkEncryption(tx, spec);
+  if (hasEncryptedOption(spec)) tx.require(ENCRYPTED_NETWORKS);
   const allotment = allocateSubnets(tx, spec, poolsOf(tx));
   tx.networks.create(normalizeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
 }

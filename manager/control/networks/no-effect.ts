@@ -16,7 +16,7 @@ export function noEffectWarnings({ driver, ipam, ipamOptions, options }: Network
     ...(ignored.length === 0
       ? []
       : [
-          `option ${shortList(ignored, LISTED_MAX)} has no effect: the ${driver} driver uses ${effective.join(" and ")}`,
+          `option ${shortList(ignored, LISTED_MAX)} has no effect: the ${driver} driver uses ${effective.join(" and ").replace(/ and (?=.* and )/g, ", ")}`,
         ]),
     ...ipam
       .filter((config) => !used.includes(config))

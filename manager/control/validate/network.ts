@@ -12,7 +12,9 @@ import {
   OVERLAY_DRIVER,
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
+  isDirect,
 } from "../../../proto/model/network/driver.ts";
+import { hasEncryptedOption } from "../../../proto/model/network/encryption.ts";
 import { missingProtection } from "../../../proto/model/network/options.ts";
 import { type Field, checkList, checkMap, invalidField, fieldError } from "./fields.ts";
 import { checkSpecLabels, checkName } from "./names.ts";
@@ -30,6 +32,8 @@ export function validateNetworkSpec(spec: NetworkSpec): void {
   checkDriver({ path: "driver", value: spec.driver });
   checkOptions({ path: "options", value: spec.options }, spec);
   checkParent(spec);
+  if (isDirect(spec) && hasEncryptedOption(spec))
+    throw fieldError("options", "the direct datapath cannot be encrypted: omit --opt encrypted or --opt tsswarm.datapath");
   checkList({ path: "ipam", value: spec.ipam }, SUBNETS_MAX, (config) => checkIpam(config, spec));
   const bytes = NetworkSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)

@@ -9,6 +9,7 @@ import {
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { checkAcme } from "../../../proto/model/routes/acme.ts";
 import { checkDefaultLog } from "./log.ts";
 import { checkPools } from "./pools.ts";
@@ -51,6 +52,11 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });
+  if (spec.tunnelPort !== undefined)
+    checkNumber({ path: "tunnel_port", value: spec.tunnelPort }, { min: 1_024, max: 65_535 });
+  const isTunnelSet = spec.encryptDataPath === true || spec.tunnelPort !== undefined;
+  if (isTunnelSet && tunnelPortOf(spec) === (spec.dataPathPort || DEFAULTS.dataPathPort))
+    throw fieldError("tunnel_port", `port ${tunnelPortOf(spec)} is the data path port: choose another --tunnel-port`);
 }
 
 /** Checks a duration and prints it as one in errors. `never` is the value that disables the setting. */

@@ -28,7 +28,8 @@ export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefi
   const [network, ...more] = matchRef(ref, view.networks.all(), { nameIs: ({ spec }) => spec.name === ref });
   if (more.length > 0)
     throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
-  return network && networkEntry(attachable(network), { path: pathMtu(view.nodes.all()) });
+  const cluster = view.clusters.all()[0]?.spec;
+  return network && networkEntry(attachable(network), { cluster, path: pathMtu(view.nodes.all()) });
 }
 
 /** Returns the allocated addresses. */

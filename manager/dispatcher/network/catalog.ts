@@ -2,7 +2,9 @@
 // work only for the nodes that it affects.
 
 import { never } from "../../../proto/base/assert.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { changesHttpEndpoints, httpEndpoint } from "../../routing/entries.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -20,6 +22,7 @@ import {
   pathMtu,
   serviceEntry,
 } from "./entries.ts";
+import { tunnelEntries } from "./tunnels.ts";
 
 export type Entry = NonNullable<NetworkTableChange["item"]>;
 export type EntryKind = Entry["$case"];
@@ -55,13 +58,14 @@ export class NetworkCatalog {
   /** Entries are built on demand and cached until they change. */
   readonly #entries = new Map<EntryKey, Entry | undefined>();
   #path: PathMtu;
-  #isIsolated: boolean;
+  /** By node id. */
+  #tunnels: ReadonlyMap<string, TunnelEntry>;
 
   constructor(view: () => ReadTx) {
     this.#view = view;
-    const { attachments, clusters, networks, nodes, services, tasks } = view();
-    this.#isIsolated = clusters.all()[0]?.spec.networkIsolation === true;
+    const { attachments, networks, nodes, services, tasks } = view();
     this.#path = pathMtu(nodes.all());
+    this.#tunnels = tunnelEntries(view(), this.#path.tunnel);
     for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
     for (const service of services.all()) this.#placeService(service.id, service);
     for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
@@ -76,10 +80,12 @@ export class NetworkCatalog {
         if (object.spec.ingress) this.#ingress.add(object.id);
         const concerns = this.#touch([`network/${object.id}`], [object.id]);
         if (gone) this.#ingress.delete(object.id);
-        return concerns;
+        return [...concerns, ...this.#observeTunnels()];
       }
       case "cluster":
-        return this.#observeIsolation(object.spec.networkIsolation === true);
+        return [
+...this.#observeTunnels(),
+...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")])];
       case "node":
         return this.#observeNode(object.id);
       case "service":
@@ -173,15 +179,15 @@ export class NetworkCatalog {
   #make(key: EntryKey): Entry | undefined {
     const { kind, id } = parseEntryKey(key);
     const { attachments, clusters, networks, nodes, services, tasks } = this.#view();
+    const cluster = clusters.all()[0]?.spec;
     switch (kind) {
       case "network": {
         const network = networks.get(id);
-        return network && { $case: kind, value: networkEntry(network, { path: this.#path }) };
+        return network && { $case: kind, value: networkEntry(network, { cluster, path: this.#path }) };
       }
       case "node": {
         const node = nodes.get(id);
-        const port = clusters.all()[0]?.spec.dataPathPort ?? 0;
-        return node && { $case: kind, value: nodeEntry(node, { port, isIsolated: this.#isIsolated }) };
+        return node && { $case: kind, value: nodeEntry(node, { cluster, tunnel: this.#tunnels.get(id) }) };
       }
       case "service": {
         const service = services.get(id);
@@ -212,11 +218,13 @@ export class NetworkCatalog {
     }
   }
 
-  #observeIsolation(isIsolated: boolean): readonly TableInvalidation[] {
-    if (isIsolated === this.#isIsolated) return [];
-    this.#isIsolated = isIsolated;
-    const { nodes } = this.#view();
-    return [this.#all(nodes.all().map(({ id }): EntryKey => `node/${id}`))];
+  /** A node's end of the tunnel also depends on the other nodes, the networks and the cluster. */
+  #observeTunnels(): readonly TableInvalidation[] {
+    const [before, after] = [this.#tunnels, tunnelEntries(this.#view(), this.#path.tunnel)];
+    this.#tunnels = after;
+    const ids = [...new Set([...before.keys(), ...after.keys()])];
+    const changed = ids.filter((id) => !equalValues(before.get(id), after.get(id)));
+    return changed.length === 0 ? [] : [this.#all(changed.map((id): EntryKey => `node/${id}`))];
   }
 
   #observeService(serviceId: string, service: NormalizedService | undefined): readonly TableInvalidation[] {
@@ -232,14 +240,14 @@ export class NetworkCatalog {
   }
 
   #observeNode(nodeId: string): readonly TableInvalidation[] {
-    const { networks, nodes } = this.#view();
+    const { nodes } = this.#view();
     const concerns = [this.#all([`node/${nodeId}`])];
     const path = pathMtu(nodes.all());
-    if (path.bare !== this.#path.bare || path.encapsulated !== this.#path.encapsulated) {
+    if (!equalValues(path, this.#path)) {
       this.#path = path;
-      concerns.push(this.#all(networks.all().map(({ id }): EntryKey => `network/${id}`)));
+      concerns.push(this.#every("network"));
     }
-    return [...concerns, ...this.#touchEndpointsOn(nodeId)];
+    return [...concerns, ...this.#observeTunnels(), ...this.#touchEndpointsOn(nodeId)];
   }
 
   /** A node's state decides whether its tasks are serving. */
@@ -353,6 +361,11 @@ export class NetworkCatalog {
     const nodeIds = new Set<string>();
     for (const id of networkIds) for (const nodeId of this.#membersOf(id).nodes.keys()) nodeIds.add(nodeId);
     return nodeIds.size === 0 ? [] : [{ keys, nodeIds }];
+  }
+
+  #every(kind: "network" | "node"): TableInvalidation {
+    const objects = this.#view()[`${kind}s`].all();
+    return this.#all(objects.map(({ id }): EntryKey => `${kind}/${id}`));
   }
 
   #all(keys: readonly EntryKey[]): TableInvalidation {

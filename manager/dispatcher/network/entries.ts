@@ -9,8 +9,10 @@ import type {
   ServiceEntry,
 } from "../../../proto/gen/networks.ts";
 import { type Network, NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
+import { type ClusterSpec, EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../../proto/model/network/driver.ts";
+import { isEncrypted, tunnelOverhead } from "../../../proto/model/network/encryption.ts";
 import type {
   NormalizedAttachment,
   NormalizedNode,
@@ -29,28 +31,45 @@ const ETHERNET_MTU = 1_500;
 /** The IPv6 minimum. A node that reports less limits only its own networks and must not lower the MTU for all nodes. */
 const MTU_MIN = 1_280;
 
-/** The largest packet in bytes that every pair of nodes can carry, with and without VXLAN encapsulation. */
+/** The largest packet in bytes that every pair of nodes can carry, by what wraps it. */
 export interface PathMtu {
   readonly encapsulated: number;
   readonly bare: number;
+  /** Inside WireGuard, before VXLAN. */
+  readonly tunnel: number;
 }
 
 export function pathMtu(nodes: readonly NormalizedNode[]): PathMtu {
   const paths = nodes.map((node) => {
     const mtu = node.description.dataPath?.mtu ?? 0;
     const bare = mtu === 0 ? ETHERNET_MTU : Math.max(MTU_MIN, mtu);
-    return { bare, encapsulated: bare - vxlanOverhead(nodeAddress(node)) };
+    return mtuOver(bare, nodeAddress(node));
   });
-  if (paths.length === 0) return { bare: ETHERNET_MTU, encapsulated: ETHERNET_MTU - vxlanOverhead("") };
+  if (paths.length === 0) return mtuOver(ETHERNET_MTU, "");
   return {
     bare: Math.min(...paths.map(({ bare }) => bare)),
     encapsulated: Math.min(...paths.map(({ encapsulated }) => encapsulated)),
+    // A node with IPv6 outside may talk to the node with the narrowest path.
+    tunnel: Math.min(...paths.map(({ bare }) => bare)) - Math.max(...paths.map(({ bare, tunnel }) => bare - tunnel)),
   };
 }
 
-export function networkEntry(network: Network, { path }: { readonly path: PathMtu }): NetworkEntry {
+function mtuOver(bare: number, addr: string): PathMtu {
+  return { bare, encapsulated: bare - vxlanOverhead(addr), tunnel: bare - tunnelOverhead(addr) };
+}
+
+/** What a network's entry depends on besides the network. */
+export interface DataPath {
+  readonly path: PathMtu;
+  readonly cluster: ClusterSpec | undefined;
+}
+
+export function networkEntry(network: Network, { cluster, path }: DataPath): NetworkEntry {
   const { spec } = network;
-  const mtu = spec !== undefined && isDirect(spec) ? path.bare : path.encapsulated;
+  const encrypted = isEncrypted(spec, cluster);
+  const clear = spec !== undefined && isDirect(spec) ? path.bare : path.encapsulated;
+  // Addresses inside the tunnel are IPv4.
+  const mtu = encrypted ? path.tunnel - vxlanOverhead("") : clear;
   return {
     id: network.id,
     name: spec?.name ?? "",
@@ -63,22 +82,23 @@ export function networkEntry(network: Network, { path }: { readonly path: PathMt
     // A macvlan network has the MTU of its parent device.
     mtu: network.mtu === 0 && spec?.driver !== MACVLAN_DRIVER ? mtu : Math.min(network.mtu, mtu),
     options: spec?.options ?? {},
-    encrypted: false,
+    encrypted,
   };
 }
 
-/** `port` is the cluster's setting, or 0 for the default. */
 export function nodeEntry(
   node: NormalizedNode,
-  { isIsolated, port }: { readonly port: number; readonly isIsolated: boolean },
+  { cluster, tunnel }: { readonly cluster: ClusterSpec | undefined; readonly tunnel: TunnelEntry | undefined },
 ): NodeEntry {
+  const port = cluster?.dataPathPort ?? 0;
   return {
     id: node.id,
     hostname: node.description.hostname,
     dataPathAddr: nodeAddress(node),
     dataPathPort: port === 0 ? DATA_PATH_PORT : port,
     ingressAddresses: node.ingressAddresses,
-    networkIsolation: isIsolated,
+    networkIsolation: cluster?.networkIsolation === true,
+    ...(tunnel && { tunnel }),
   };
 }
 

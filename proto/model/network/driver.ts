@@ -14,6 +14,8 @@ export const PARENT_OPTION = "parent";
 export const DATAPATH_OPTION = "tsswarm.datapath";
 /** Encapsulated (the default), or routed without encapsulation. */
 export const DATAPATHS = ["vxlan", "direct"] as const;
+/** Encrypts an overlay network's traffic between nodes. */
+export const ENCRYPTED_OPTION = "encrypted";
 /** The host's network namespace. */
 export const HOST_DRIVER = "host";
 /** No networking. */

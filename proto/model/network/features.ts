@@ -23,4 +23,7 @@ export const ENCRYPTION: Feature = {
   otherwise: "refuse",
 };
 
-export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION];
+/** An older leader would ignore the network's option. */
+export const ENCRYPTED_NETWORKS: Feature = { level: 3, what: "an encrypted network", fields: [], otherwise: "refuse" };
+
+export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION, ENCRYPTED_NETWORKS];

@@ -2,7 +2,7 @@
 // are stored and ignored.
 
 import type { IpamOptions, NetworkSpec } from "../../gen/specs.ts";
-import { BRIDGE_DRIVER, DATAPATH_OPTION, MACVLAN_DRIVER, MTU_OPTION, OVERLAY_DRIVER, PARENT_OPTION } from "./driver.ts";
+import { BRIDGE_DRIVER, DATAPATH_OPTION, ENCRYPTED_OPTION, MACVLAN_DRIVER, MTU_OPTION, OVERLAY_DRIVER, PARENT_OPTION } from "./driver.ts";
 
 /** Followed by "_ipv4" or "_ipv6". */
 export const GATEWAY_MODE_OPTION = "com.docker.network.bridge.gateway_mode";
@@ -15,7 +15,7 @@ const RESTRICTIONS: ReadonlyMap<string, RegExp> = new Map([
 
 /** For a cluster network. */
 export function effectiveOptions(driver: string): readonly string[] {
-  if (driver === OVERLAY_DRIVER) return [MTU_OPTION, DATAPATH_OPTION];
+  if (driver === OVERLAY_DRIVER) return [MTU_OPTION, DATAPATH_OPTION, ENCRYPTED_OPTION];
   return driver === MACVLAN_DRIVER ? [MTU_OPTION, PARENT_OPTION] : [MTU_OPTION];
 }
 
@@ -37,9 +37,8 @@ export function ipamOptionWarnings(options: IpamOptions | undefined): readonly s
 
 /** Returns why the option is unsafe to ignore, or undefined. */
 export function missingProtection(driver: string, [key, value]: readonly [string, string]): string | undefined {
-  // Docker encrypts whatever the value is.
-  if (key === "encrypted")
-    return "encrypted networks are not supported: remove the option encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application";
+  if (key === ENCRYPTED_OPTION && driver !== OVERLAY_DRIVER)
+    return `only overlay networks can be encrypted: remove the option encrypted from this ${driver} network`;
   return RESTRICTIONS.get(driver)?.test(`${key}=${value}`) === true
     ? `the option ${key} is not supported: remove it to run without that protection`
     : undefined;

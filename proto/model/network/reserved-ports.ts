@@ -20,12 +20,15 @@ export interface ReservedPortsOptions {
   readonly dataPathPort: number;
   /** The port for peer-to-peer image transfer. Absent means the default, and 0 means none. */
   readonly imagePort?: number;
+  /** Absent while no network is encrypted, so that other clusters can still publish the port. */
+  readonly tunnelPort?: number | undefined;
 }
 
 export function reservedPorts({
   dataPathPort,
   imagePort = DEFAULTS.imagePort,
   listeners,
+  tunnelPort,
 }: ReservedPortsOptions): readonly ReservedPort[] {
   const ports = [DEFAULTS.clusterPort, ...listeners.map((addr) => Number(/:(\d+)$/.exec(addr)?.[1] ?? 0))];
   return [
@@ -40,5 +43,8 @@ export function reservedPorts({
       protocol: "udp",
       use: "it carries overlay network traffic",
     },
+    ...(tunnelPort === undefined
+      ? []
+      : [{ port: tunnelPort, protocol: "udp", use: "it carries encrypted network traffic" } as const]),
   ];
 }

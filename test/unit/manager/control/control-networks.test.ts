@@ -63,8 +63,8 @@ test("rejects an invalid network, naming the field, the value and the valid valu
     ],
     [{ driver: "host" }, /^driver "host" is not valid: only one instance of "host" network is allowed: /],
     [
-      { options: { encrypted: "" } },
-      /^encrypted networks are not supported: remove the option encrypted, and use a VPN /,
+      { driver: "bridge", options: { encrypted: "" } },
+      /^only overlay networks can be encrypted: remove the option encrypted from this bridge network/,
     ],
     [{ options: { "tsswarm.datapath": "fast" } }, /"fast" is not valid: the supported datapaths are vxlan and direct$/],
     [{ options: { "tsswarm.datapath": "direct" }, ipv6: true }, /^the direct datapath supports only IPv4: /],

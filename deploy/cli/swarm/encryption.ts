@@ -1,0 +1,43 @@
+// The encryption flags of `swarm init` and `swarm update`.
+
+import type { Command } from "commander";
+import type { ClusterSpec } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { ENCRYPTION } from "../../../proto/model/network/features.ts";
+import type { Context } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
+
+export interface EncryptionOptions {
+  readonly encryptDataPath?: boolean | undefined;
+  readonly tunnelPort?: string | undefined;
+}
+
+export function addEncryptionFlags(command: Command): void {
+  addSwitch(command, {
+    flag: "--encrypt-data-path",
+    help: "Encrypt the traffic of all overlay networks between nodes, including ingress",
+  });
+  command.option(
+    "--tunnel-port <uint32>",
+    `UDP port for encrypted traffic between nodes (1024 - 65535) (default ${DEFAULTS.tunnelPort})`,
+    validatedBy(port),
+  );
+}
+
+/** Returns only the settings that the flags change. */
+export function encryptionOf({ encryptDataPath, tunnelPort }: EncryptionOptions): Partial<ClusterSpec> {
+  return {
+    ...(encryptDataPath === undefined ? {} : { encryptDataPath }),
+    ...(tunnelPort === undefined ? {} : { tunnelPort: port(tunnelPort) }),
+  };
+}
+
+export async function checkEncryptionFlags(context: Context, options: EncryptionOptions): Promise<void> {
+  if (options.encryptDataPath === true || options.tunnelPort !== undefined)
+    await checkDaemonSupports(context, ENCRYPTION);
+}
+
+function port(text: string): number {
+  return parseIntegerFlag(text, { flag: "--tunnel-port", min: 1_024, max: 65_535 });
+}
