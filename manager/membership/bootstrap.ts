@@ -73,7 +73,14 @@ export async function bootstrap(
     const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
     const networkIsolation = storedIsolation(spec.networkIsolation, tx.allows(NETWORK_ISOLATION));
     const addressPools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
-    const stored = { ...spec, ...storedEncryption(spec), name: spec.name || CLUSTER_NAME, onVolumeUnavailable, addressPools, networkIsolation };
+    const stored = {
+      ...spec,
+      ...storedEncryption(spec),
+      name: spec.name || CLUSTER_NAME,
+      onVolumeUnavailable,
+      addressPools,
+      networkIsolation,
+    };
     tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
     tx.nodes.create(
       normalizeNode({

@@ -5,9 +5,11 @@ import { shortList } from "../../../proto/base/short-list.ts";
 import type { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, tunnelPortOf } from "../../../proto/model/network/encryption.ts";
+import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { printPort } from "../../../proto/model/network/port.ts";
 import { usesTunnel } from "../../addresses/tunnel.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { checkEveryNode } from "../services/older-nodes.ts";
 
 const NAMED_MAX = 10;
 
@@ -28,6 +30,7 @@ export function checkEncryptionSettings(view: ReadTx, before: ClusterSpec): void
   const isTurnedOn = after?.encryptDataPath === true && before.encryptDataPath !== true;
   if (isTurnedOn || tunnelPortOf(after) !== tunnelPortOf(before)) checkPortFree(view, tunnelPortOf(after));
   if (!isTurnedOn) return;
+  checkEveryNode(view, { level: ENCRYPTION.level, what: "--encrypt-data-path" });
   const direct = view.networks.all().flatMap(({ spec }) => (isDirect(spec) ? spec.name : []));
   if (direct.length > 0)
     throw new SwarmError(

@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
+import type { Feature } from "../../../proto/model/feature-finder.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { FEW_PORTS_MAX } from "../../../proto/model/network/port.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
@@ -16,14 +17,19 @@ export function nodesBelow(view: ReadTx, level: number): readonly NormalizedNode
     .filter(({ description: { engineVersion } }) => engineVersion !== "" && levelOfVersion(engineVersion) < level);
 }
 
+/** Throws FailedPrecondition, naming the nodes, unless workers as well as managers support the feature. */
+export function checkEveryNode(view: ReadTx, { level, what }: Pick<Feature, "level" | "what">): void {
+  const names = nodesBelow(view, level).map((node) => nodeName(node));
+  if (names.length === 0) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${what} needs every node upgraded: upgrade ${shortList(names, 10)} first`,
+  );
+}
+
 /** Ingress ports go to every node, and older ones have small netlink buffers. A service keeps what it already has. */
 export function checkPortCount(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   const before = view.services.get(id)?.spec.endpoint.ports.length ?? 0;
   if (spec.endpoint.ports.length <= Math.max(FEW_PORTS_MAX, before)) return;
-  const names = nodesBelow(view, MANY_PORTS_LEVEL).map((node) => nodeName(node));
-  if (names.length === 0) return;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `publishing more than ${FEW_PORTS_MAX} ports needs every node upgraded: upgrade ${shortList(names, 10)} first`,
-  );
+  checkEveryNode(view, { level: MANY_PORTS_LEVEL, what: `publishing more than ${FEW_PORTS_MAX} ports` });
 }

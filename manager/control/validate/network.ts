@@ -33,7 +33,10 @@ export function validateNetworkSpec(spec: NetworkSpec): void {
   checkOptions({ path: "options", value: spec.options }, spec);
   checkParent(spec);
   if (isDirect(spec) && hasEncryptedOption(spec))
-    throw fieldError("options", "the direct datapath cannot be encrypted: omit --opt encrypted or --opt tsswarm.datapath");
+    throw fieldError(
+      "options",
+      "the direct datapath cannot be encrypted: omit --opt encrypted or --opt tsswarm.datapath",
+    );
   checkList({ path: "ipam", value: spec.ipam }, SUBNETS_MAX, (config) => checkIpam(config, spec));
   const bytes = NetworkSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)

@@ -84,8 +84,9 @@ export class NetworkCatalog {
       }
       case "cluster":
         return [
-...this.#observeTunnels(),
-...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")])];
+          ...this.#observeTunnels(),
+          ...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")]),
+        ];
       case "node":
         return this.#observeNode(object.id);
       case "service":

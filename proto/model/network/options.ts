@@ -2,7 +2,15 @@
 // are stored and ignored.
 
 import type { IpamOptions, NetworkSpec } from "../../gen/specs.ts";
-import { BRIDGE_DRIVER, DATAPATH_OPTION, ENCRYPTED_OPTION, MACVLAN_DRIVER, MTU_OPTION, OVERLAY_DRIVER, PARENT_OPTION } from "./driver.ts";
+import {
+  BRIDGE_DRIVER,
+  DATAPATH_OPTION,
+  ENCRYPTED_OPTION,
+  MACVLAN_DRIVER,
+  MTU_OPTION,
+  OVERLAY_DRIVER,
+  PARENT_OPTION,
+} from "./driver.ts";
 
 /** Followed by "_ipv4" or "_ipv6". */
 export const GATEWAY_MODE_OPTION = "com.docker.network.bridge.gateway_mode";

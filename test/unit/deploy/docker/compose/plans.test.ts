@@ -14,7 +14,6 @@ const DATA = Buffer.from("made up");
 
 const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
   // Features that Docker supports and tsswarm does not.
-  [/:\d+: network \S+ encrypted networks are not supported/, [4, 158, 285, 286, 292, 295, 296]],
   [/:\d+: volume \S+ invalid volume driver .* managed plugins are not supported/, [79, 83]],
   // Ports that Docker would publish on all addresses.
   [/:\d+: port \d+ cannot be published only on 127.0.0.1/, [58, 192, 269]],

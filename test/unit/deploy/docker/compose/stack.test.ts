@@ -169,7 +169,10 @@ test("Docker's default AppArmor profile is ignored with a note", () => {
 
 test("rejects unsupported security settings and invalid values, with their line", () => {
   const refused: readonly (readonly [string, RegExp])[] = [
-    [`${web()}networks: {default: {driver: macvlan, driver_opts: {encrypted: ""}}}`, /only overlay networks can be encrypted/],
+    [
+      `${web()}networks: {default: {driver: macvlan, driver_opts: {encrypted: ""}}}`,
+      /only overlay networks can be encrypted/,
+    ],
     [web("ports: ['127.0.0.1:5432:5432']"), /only on 127.0.0.1/],
     [web("security_opt: ['apparmor:strict']"), /apparmor:strict is not supported/],
     [web("network_mode: service:vpn"), /service:vpn is not supported/],
