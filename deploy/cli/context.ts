@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { sanitizeText } from "../../proto/base/sanitize.ts";
+import { sanitizeOutput, sanitizeText } from "../../proto/base/sanitize.ts";
 import type { PlanServiceResponse } from "../../proto/gen/control.ts";
 import type { PlannedStep } from "../../proto/gen/stacks.ts";
 import type { Files } from "../docker/compose/read-context.ts";
@@ -43,8 +43,17 @@ export async function writeAll(target: Writable, data: Uint8Array | string): Pro
   if (!target.write(data)) await new Promise((resolve) => target.once("drain", resolve));
 }
 
-export function print(context: Context, text: string): void {
-  context.stdout.write(text.endsWith("\n") ? text : `${text}\n`);
+/**
+ * Escapes control characters if stdout is a terminal, because containers and other hosts choose much of the text.
+ * `format` is the user's template, whose colors are kept.
+ */
+export function printable(context: Context, text: string, format = ""): string {
+  if (context.stdout.isTTY !== true) return text;
+  return sanitizeOutput(text, { keepsColors: format.includes("\x1b") || /\\(033|x1b|u001b)/i.test(format) });
+}
+
+export function print(context: Context, text: string, format?: string): void {
+  context.stdout.write(printable(context, text.endsWith("\n") ? text : `${text}\n`, format));
 }
 
 export function warn(context: Context, text: string): void {

@@ -32,7 +32,7 @@ export async function inspectObjects<T>(context: Context, request: InspectReques
     }
   }
   if (pretty !== undefined) print(context, found.map(pretty).join("\n"));
-  else if (template !== undefined) for (const object of found) print(context, template(json(object)));
+  else if (template !== undefined) for (const object of found) print(context, template(json(object)), format);
   else print(context, JSON.stringify(found.map(json), null, format === "json" ? 0 : 4));
   for (const failure of failures) warn(context, `Error: ${failure}`);
   if (failures.length > 0) context.exit(1);

@@ -11,6 +11,8 @@ import { checkArgumentEncoding } from "./text.ts";
 import { UsageError, pathOf } from "./usage.ts";
 
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+/** Commands that accept a token or password as an argument. */
+const SECRET_ARGUMENTS: ReadonlySet<string> = new Set(["tsswarm swarm join", "tsswarm login"]);
 
 /** Creates this process's context. The daemon connection opens on first use. */
 function openContext(target: Target, signal: AbortSignal): Omit<OpenClient, "client"> & { readonly context: Context } {
@@ -96,7 +98,10 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
       process.stdout.write(helpText(line.command, terminalWidth(process.stdout)));
       return;
     }
-    await prepare(pathOf(line.command).replace(/^tsswarm /, ""));
+    const path = pathOf(line.command);
+    // This overwrites the arguments in the process list, which every user of the host can read.
+    if (SECRET_ARGUMENTS.has(path)) process.title = path;
+    await prepare(path.replace(/^tsswarm /, ""));
     await program.parseAsync(line.argv, { from: "user" });
   } finally {
     close();

@@ -15,6 +15,18 @@ export function sanitizeText(text: string): string {
   return text.replace(CONTROLS, (found) => (found === "\n" || found === "\t" ? found : escaped(found)));
 }
 
+/**
+ * Like `sanitizeText`, for a command's whole output. Valid JSON keeps its value, because the controls that it can
+ * contain are escaped as in `\u009b`. Colors are the only escape sequences that can be kept.
+ */
+export function sanitizeOutput(text: string, { keepsColors }: { readonly keepsColors: boolean }): string {
+  return text.replace(CONTROLS, (found, at: number) => {
+    if (found === "\n" || found === "\t" || text.startsWith("\r\n", at)) return found;
+    if (keepsColors && found === "\x1b" && /^\[[\d;]*m/.test(text.slice(at + 1, at + 64))) return found;
+    return found < " " ? escaped(found) : `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  });
+}
+
 function escaped(control: string): string {
   const code = control.charCodeAt(0).toString(16);
   return code.length <= 2 ? `\\x${code.padStart(2, "0")}` : `\\u${code.padStart(4, "0")}`;

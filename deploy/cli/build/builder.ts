@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { parseBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { formatList } from "../format/list.ts";
+import { printList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter } from "../options.ts";
 import { CACHE_COLUMNS, type CachePruning, cacheRecords, cacheRow, pruneCache } from "./cache.ts";
 import { addBuild } from "./flags.ts";
@@ -19,7 +19,7 @@ export function addBuilder(command: Command, context: Context): void {
     .action(async (options: { format?: string }) => {
       const rows = (await cacheRecords(context)).map((record) => cacheRow(record, context.now()));
       const columns = [...CACHE_COLUMNS, ["DESCRIPTION", "Description"] as const];
-      context.stdout.write(formatList({ rows, columns, id: "ID" }, options));
+      printList(context, { rows, columns, id: "ID" }, options);
     });
 
   command

@@ -5,7 +5,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { CapsulesRequest, NodeCapsule } from "../../../proto/gen/control.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { capsuleJson, endText, prettyCapsule } from "./format.ts";
@@ -58,7 +58,7 @@ export function addCapsule(command: Command, context: Context): void {
 async function listCapsules(context: Context, flags: ListFlags): Promise<void> {
   const found = await readCapsules(context, { ...parseCapsuleFilters(flags.filter), withLog: false });
   const rows = found.map((each) => rowOf(each, { nowMs: context.now(), cut: flags.trunc !== false }));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, flags));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, flags);
 }
 
 function parseCapsuleFilters(

@@ -7,7 +7,7 @@ import { ownName } from "../client/containers.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { labelTexts } from "../format/labels.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { integer } from "./flags/field.ts";
 import { portsText } from "./port.ts";
@@ -49,7 +49,7 @@ export function addPs(command: Command, context: Context): void {
       ).list({ all: flags.all, limit, size, filters: filtersOf(flags.filter) });
       const rows = listed.map((container) => rowOf(container, { nowMs: context.now(), trunc: flags.trunc }));
       const columns: Columns = size === true ? [...COLUMNS, ["SIZE", "Size"]] : COLUMNS;
-      context.stdout.write(formatList({ rows, columns, id: "ID", labels: listed.map(({ Labels }) => Labels) }, flags));
+      printList(context, { rows, columns, id: "ID", labels: listed.map(({ Labels }) => Labels) }, flags);
     });
 }
 

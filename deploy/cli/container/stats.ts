@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerStats } from "../../docker/json/responses.ts";
-import { type Context, writeAll } from "../context.ts";
+import { type Context, printable, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -47,7 +47,8 @@ export function addStats(command: Command, context: Context): void {
         const rows: Row[] = [];
         for (const [ref, sample] of now)
           rows.push({ Container: ref, ...rowOf({ sample, before: before.get(ref) ?? sample }, flags) });
-        await writeAll(context.stdout, clear + formatList({ rows, columns: COLUMNS, id: "ID" }, flags));
+        const text = formatList({ rows, columns: COLUMNS, id: "ID" }, flags);
+        await writeAll(context.stdout, clear + printable(context, text, flags.format));
         before = now;
       } while (flags.stream);
     });

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { addCreate, addImport } from "./create.ts";
@@ -59,7 +59,7 @@ export function addContext(command: Command, context: Context): void {
         ["DOCKER ENDPOINT", "DockerEndpoint"],
         ["ERROR", "Error"],
       ] as const;
-      context.stdout.write(formatList({ rows, columns, id: "Name" }, options));
+      printList(context, { rows, columns, id: "Name" }, options);
       warnOfOverride(context);
     });
 

@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Template, compileTemplate } from "../../../proto/base/template.ts";
+import { type Context, printable } from "../context.ts";
 import { table } from "./table.ts";
 
 /** A row as templates see it: `{{.Name}}`, `{{if .Self}}`. */
@@ -15,16 +16,20 @@ export interface ListOptions {
 /** Each column has a heading, a row field and an optional formatter that only the default table uses. */
 export type Columns = readonly (readonly [heading: string, field: string, cell?: (row: Row) => string])[];
 
-export function formatList(
-  list: {
-    readonly rows: readonly Row[];
-    readonly columns: Columns;
-    readonly id: string;
-    /** Each row's labels, for {{.Label "name"}}. */
-    readonly labels?: readonly Readonly<Record<string, string>>[];
-  },
-  options: ListOptions,
-): string {
+interface List {
+  readonly rows: readonly Row[];
+  readonly columns: Columns;
+  readonly id: string;
+  /** Each row's labels, for {{.Label "name"}}. */
+  readonly labels?: readonly Readonly<Record<string, string>>[];
+}
+
+export function printList(context: Context, list: List, options: ListOptions): void {
+  context.stdout.write(printable(context, formatList(list, options), options.format));
+}
+
+/** Only tables are sanitized. Pass the result through `printable`, or use `printList`. */
+export function formatList(list: List, options: ListOptions): string {
   const { rows, columns } = list;
   if (options.quiet === true) return rows.map((row) => `${text(row[list.id])}\n`).join("");
   const format = options.format ?? "table";

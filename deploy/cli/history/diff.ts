@@ -6,7 +6,7 @@ import { TIMESTAMP_EXAMPLES, printTimestamp, printEarliestTimestamp } from "../.
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { ObjectDiff } from "../../../proto/gen/past.ts";
 import { showChangedFiles } from "../container/logs-diff.ts";
-import { type Context, warn, writeAll } from "../context.ts";
+import { type Context, printable, warn, writeAll } from "../context.ts";
 import type { Period } from "../period.ts";
 import { UsageError } from "../usage.ts";
 import { diffJson, diffText } from "./diff-view.ts";
@@ -51,7 +51,7 @@ async function showChanges(context: Context, since: string, { format, until }: F
       for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
         warn(context, `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`);
     }
-    await writeAll(context.stdout, objects.map((object) => `${show(object)}\n`).join(""));
+    await writeAll(context.stdout, printable(context, objects.map((object) => `${show(object)}\n`).join(""), format));
   }
 }
 

@@ -5,7 +5,7 @@ import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageStep } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, addUnsupportedFlags, addSwitch } from "../options.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
@@ -40,7 +40,7 @@ export function addHistory(command: Command, context: Context): void {
       ["SIZE", "Size"],
       ["COMMENT", "Comment"],
     ];
-    context.stdout.write(formatList({ rows, columns, id: "ID" }, options));
+    printList(context, { rows, columns, id: "ID" }, options);
   });
 }
 

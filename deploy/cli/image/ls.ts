@@ -5,7 +5,7 @@ import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Image } from "../../../proto/gen/local.ts";
 import { selectImages } from "../../../proto/model/image/filter.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, addUnsupportedFlags, collectFilter, filtersOf } from "../options.ts";
 
 interface LsOptions {
@@ -62,7 +62,7 @@ export function addLs(command: Command, context: Context): void {
 }
 
 async function listImages(context: Context, name: string | undefined, options: LsOptions): Promise<void> {
-  const { signal, stdout } = context;
+  const { signal } = context;
   const filters = filtersOf([...(options.filter ?? []), ...(name === undefined ? [] : [`reference=${name}`])]);
   const { images } = await (await context.local()).listImages({}, { signal });
   const now = context.now();
@@ -70,7 +70,7 @@ async function listImages(context: Context, name: string | undefined, options: L
   const withDigests = options.digests === true || options.format?.includes(".Digest") === true;
   const rows = shown.flatMap((image) => imageRows(image, { now, truncate: options.trunc, withDigests }));
   const digests: Columns = options.digests === true ? [["DIGEST", "Digest"]] : [];
-  stdout.write(formatList({ rows, columns: [...REPOSITORY_AND_TAG, ...digests, ...OTHERS], id: "ID" }, options));
+  printList(context, { rows, columns: [...REPOSITORY_AND_TAG, ...digests, ...OTHERS], id: "ID" }, options);
   if (rows.length === 0 && name !== undefined && IMAGE_SUBCOMMANDS.has(name))
     warn(context, `No images found matching "${name}": did you mean "tsswarm image ${name}"?`);
 }

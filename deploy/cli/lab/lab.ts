@@ -9,7 +9,7 @@ import { Option, type Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, parseDuration } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
-import { formatList } from "../format/list.ts";
+import { printList } from "../format/list.ts";
 import { collect, parseIntegerFlag } from "../options.ts";
 import { untilUp } from "../../lab/cluster.ts";
 import { type Lab, MANAGERS_MAX, NODES_MAX, listLabs, nodeOf, labNodePaths, planLab, readLab } from "../../lab/lab.ts";
@@ -107,7 +107,7 @@ export function addLab(command: Command, context: Context): void {
       const columns = ["Lab", "Node", "Role", "Address", "Daemon", "Created"].map(
         (field) => [field.toUpperCase(), field] as const,
       );
-      context.stdout.write(formatList({ rows, columns, id: "Node" }, {}));
+      printList(context, { rows, columns, id: "Node" }, {});
     });
 
   named(

@@ -4,7 +4,7 @@ import type { ListedNetwork } from "../../docker/json/network.ts";
 import { listClusterNetworks } from "../client/networks.ts";
 import type { Context } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -35,7 +35,7 @@ export async function listNetworks(
   const rows = networks
     .toSorted((a, b) => Number(a.Name > b.Name) - Number(a.Name < b.Name))
     .map((each) => networkRow(each, options.trunc !== false));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
 }
 
 function networkRow(network: ListedNetwork, cut: boolean): Row {

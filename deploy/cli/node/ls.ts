@@ -9,7 +9,7 @@ import { warnOfPortConflicts } from "../service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
 import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -38,7 +38,7 @@ export async function listNodes(
     .map(normalizeNode)
     .sort((a, b) => (a.description.hostname < b.description.hostname ? -1 : 1))
     .map((node) => nodeRow(node, info.nodeId));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
   for (const warning of [...warnings, ...fullDisks(nodes.map(normalizeNode))]) warn(context, `WARNING: ${warning}`);
   warnOfPortConflicts(context, programPorts);
 }

@@ -11,7 +11,7 @@ import { type NormalizedServiceSpec, normalizeRegistryCredential } from "../../.
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { offerCredentials } from "../../../proto/rpc/service-credentials.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, formatList } from "../format/list.ts";
+import { type Columns, printList } from "../format/list.ts";
 import { storedCredentials } from "./stored-credentials.ts";
 
 const COLUMNS: Columns = [
@@ -63,5 +63,5 @@ export async function listClusterCredentials(context: Context): Promise<void> {
     Username: spec.username,
     Updated: `${humanDuration(context.now() - meta.updatedAtMs)} ago`,
   }));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Registry" }, {}));
+  printList(context, { rows, columns: COLUMNS, id: "Registry" }, {});
 }

@@ -7,7 +7,7 @@ import { registryOf } from "../../docker/credentials/registry-name.ts";
 import { SEARCH_FILTERS, searchedHost } from "../../docker/json/image-requests.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf, validatedBy, parseIntegerFlag } from "../options.ts";
 import { storedCredentials } from "./stored-credentials.ts";
 
@@ -47,7 +47,7 @@ async function search(context: Context, term: string, options: SearchOptions): P
   const { repositories } = await (await context.local()).searchImages(request, { signal: context.signal });
   const found = [...repositories].filter(fits).sort((a, b) => b.stars - a.stars);
   const rows = found.map((each) => rowOf(each, options));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
 }
 
 function rowOf({ description, isOfficial, name, stars: count }: FoundRepository, options: SearchOptions): Row {

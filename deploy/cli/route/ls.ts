@@ -3,7 +3,7 @@
 import { type FilterTable, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { isoTime } from "../../docker/json/value.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 import {
   CERTIFICATE_STATES,
@@ -45,7 +45,7 @@ export async function listRoutes(
   const { routers, sites: all } = await fetchRouting(context, []);
   const sites = all.filter(matches);
   const rows = sites.map((site) => rowOf(site, routers));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
   if (options.quiet === true || options.format !== undefined || sites.length === 0) return;
   const problems = new Set([
     ...(routers.length === 0 ? ["no node is a router"] : []),

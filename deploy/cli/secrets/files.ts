@@ -6,7 +6,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { NO_DRIVERS, fileJson } from "../../docker/json/files.ts";
 import type { DefineCommand } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
-import { type ListOptions, formatList } from "../format/list.ts";
+import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -85,7 +85,7 @@ function addReads(command: Command, context: Context, noun: FileKindName): void 
       const request = { kind, filters: filtersOf(options.filter), withData: false };
       const { files } = await collectPages((await context.control()).listFiles(request, { signal }));
       const rows = files.map((details) => fileRow(noun, details, context.now()));
-      context.stdout.write(formatList({ rows, columns: columnsOf(noun), id: "ID" }, options));
+      printList(context, { rows, columns: columnsOf(noun), id: "ID" }, options);
     });
 
   command

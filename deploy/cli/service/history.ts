@@ -12,7 +12,7 @@ import { completionsOf, replicasOf } from "../../../proto/model/service/mode.ts"
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print } from "../context.ts";
-import { type Columns, type ListOptions, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { networkNameResolver } from "./flags/network.ts";
 
@@ -37,7 +37,7 @@ export async function serviceHistory(context: Context, ref: string, options: Lis
     Image: shortImageName(revision.spec.task.container),
     Replicas: String(replicasOf(revision.spec) ?? completionsOf(revision.spec) ?? ""),
   }));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Revision" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "Revision" }, options);
 }
 
 /** Compares two revisions. One number is compared with the latest revision, and none means the last two. */

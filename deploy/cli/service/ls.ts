@@ -9,7 +9,7 @@ import { shortImageName } from "../../../proto/model/image/service-image.ts";
 import { effectivePorts, protocolName } from "../../../proto/model/network/port.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -49,7 +49,7 @@ export function printServices(context: Context, services: readonly ServiceWithCo
     };
   });
   rows.sort((a, b) => ((a["Name"] ?? "") < (b["Name"] ?? "") ? -1 : 1));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
 }
 
 /** "2/3", followed by a job's completions or the limit per node. */

@@ -18,7 +18,7 @@ import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { warnOfPortConflicts } from "./port-conflicts.ts";
 import { SHORT_ID, portText } from "./ls.ts";
 import { volumeNotes } from "./progress/volume-notes.ts";
@@ -67,7 +67,7 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
       now: context.now(),
     }),
   );
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
   if (options.quiet !== true && options.trunc !== false)
     for (const note of volumeNotes(sorted, (task) => volumeErrorOf(task) ?? volumeWarningOf(task)))
       warn(context, `WARNING: ${note}`);

@@ -6,7 +6,7 @@ import type { Task } from "../../../proto/gen/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type ListOptions, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 import { printServices } from "../service/ls.ts";
 import { FILTER_VALUES_MAX, type TaskListOptions, printTasks } from "../service/tasks.ts";
@@ -21,7 +21,7 @@ export async function listStacks(context: Context, options: ListOptions): Promis
   const stacks = Map.groupBy(services, ({ service }) => service?.spec?.labels[STACK_LABEL] ?? "");
   const rows = [...stacks].map(([name, { length }]) => ({ Name: name, Services: String(length) }));
   rows.sort((a, b) => a.Name.localeCompare(b.Name, "en", { numeric: true }));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
 }
 
 export async function listStackServices(context: Context, stack: string, options: TaskListOptions): Promise<void> {

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { OTHER_SERVICES } from "../../../proto/model/monitoring/stats.ts";
-import { type Context, warn, writeAll } from "../context.ts";
+import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { nodeRef } from "../node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
@@ -35,7 +35,10 @@ export async function showStats(context: Context, query: StatsQuery): Promise<vo
   const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
   let reported: readonly string[] = [];
   for await (const found of pollStats(context, request)) {
-    await writeAll(context.stdout, clear + tableOf(found, query, context.now()));
+    await writeAll(
+      context.stdout,
+      clear + printable(context, tableOf(found, query, context.now()), query.flags.format),
+    );
     for (const warning of found.warnings)
       if (clear !== "" || !reported.includes(warning)) warn(context, `warning: ${warning}`);
     reported = found.warnings;
@@ -58,7 +61,7 @@ async function showHistory(context: Context, found: ClusterStats, query: StatsQu
     );
   if (found.unknown.length > 0)
     throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
-  await writeAll(context.stdout, tableOf({ ...found, services }, query));
+  await writeAll(context.stdout, printable(context, tableOf({ ...found, services }, query), query.flags.format));
   warn(context, reach);
 }
 

@@ -8,7 +8,7 @@ import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
 import { type Context, print } from "../context.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { labelTexts } from "../format/labels.ts";
-import { type Columns, type ListOptions, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 
@@ -76,5 +76,5 @@ async function list(context: Context, options: ListOptions): Promise<void> {
     Labels: labelTexts(token.labels).join(","),
   }));
   const labels = tokens.map((token) => token.labels);
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID", labels }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID", labels }, options);
 }

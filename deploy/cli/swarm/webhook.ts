@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Columns, type ListOptions, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 
@@ -44,7 +44,7 @@ async function list(context: Context, options: ListOptions): Promise<void> {
     Dropped: String(dropped),
     Error: error,
   }));
-  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
 }
 
 async function test(context: Context, given: readonly string[]): Promise<void> {

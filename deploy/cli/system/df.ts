@@ -6,7 +6,7 @@ import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { CACHE_COLUMNS, cacheRecords, cacheRow } from "../build/cache.ts";
-import type { Context } from "../context.ts";
+import { type Context, printable } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { imageRows } from "../image/ls.ts";
@@ -64,11 +64,11 @@ export function addDf(command: Command, context: Context): void {
       if (options.verbose === true && !["table", "json", undefined].includes(options.format))
         throw new SwarmError("InvalidArgument", "--verbose supports only --format 'table' or 'json'");
       const usage = await gatherUsage(context);
-      context.stdout.write(
+      const text =
         options.verbose === true
           ? detailed(usage, context.now(), options.format === "json")
-          : formatList({ rows: summary(usage), columns: SUMMARY, id: "Type" }, options),
-      );
+          : formatList({ rows: summary(usage), columns: SUMMARY, id: "Type" }, options);
+      context.stdout.write(printable(context, text, options.format));
     });
 }
 

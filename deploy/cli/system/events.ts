@@ -5,7 +5,7 @@ import { TIMESTAMP_EXAMPLES, printTimestamp } from "../../../proto/base/timestam
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
-import { type Context, warn, writeAll } from "../context.ts";
+import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Period, periodQuery } from "../period.ts";
 import { labelTexts } from "../format/labels.ts";
 import { collectFilter, filtersOf } from "../options.ts";
@@ -29,7 +29,7 @@ export function addEvents(command: Command, context: Context): void {
       const period = periodQuery(flags, context.now());
       for await (const message of (await context.system()).events(period, filtersOf(flags.filter))) {
         if ("Warning" in message) warn(context, `WARNING: ${sanitizeLine(message.Warning)}`);
-        else await writeAll(context.stdout, `${show(message)}\n`);
+        else await writeAll(context.stdout, printable(context, `${show(message)}\n`, flags.format));
       }
     });
 }

@@ -25,7 +25,7 @@ export function addInfo(command: Command, context: Context): void {
       const settings = info.isManager ? await clusterSettings(context) : undefined;
       const json = (): object => infoJson(info, docker, settings);
       if (format === undefined) print(context, pretty(sections(info, settings)));
-      else print(context, format === "json" ? JSON.stringify(json()) : compileTemplate(format)(json()));
+      else print(context, format === "json" ? JSON.stringify(json()) : compileTemplate(format)(json()), format);
       if (info.error !== "") warn(context, `ERROR: ${info.error}`);
     });
 }

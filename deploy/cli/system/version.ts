@@ -36,7 +36,7 @@ export function addVersion(command: Command, context: Context): void {
               },
       };
       if (options.format === "json") print(context, JSON.stringify(all));
-      else if (options.format !== undefined) print(context, compileTemplate(options.format)(all));
+      else if (options.format !== undefined) print(context, compileTemplate(options.format)(all), options.format);
       else {
         const sections: Section[] = [["Client", Object.entries(all.Client)]];
         if (all.Server !== null) sections.push(["Server", Object.entries(all.Server)]);

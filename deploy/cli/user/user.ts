@@ -6,7 +6,7 @@ import { User } from "../../../proto/gen/users.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type ListOptions, formatList } from "../format/list.ts";
+import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -65,7 +65,7 @@ function addReads(command: Command, context: Context): void {
     .action(async (options: ListOptions) => {
       const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
       const rows = users.map((user) => userRow(normalizeUser(user), context.now()));
-      context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+      printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
     });
 
   command

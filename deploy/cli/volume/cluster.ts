@@ -7,7 +7,7 @@ import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { nodeRef } from "../node/ref.ts";
 import { filtersOf } from "../options.ts";
 
@@ -34,7 +34,7 @@ export async function listClusterVolumes(
   const columns: Columns = hasReplicas ? [...COLUMNS, ["REPLICA AGE", "ReplicaAge"]] : COLUMNS;
   const showsAge = hasReplicas || format.includes("ReplicaAge");
   const rows = shown.map((volume) => ({ ...rowOf(volume), ...(showsAge ? { ReplicaAge: ageOf(volume) } : {}) }));
-  context.stdout.write(formatList({ rows, columns, id: "Name" }, options));
+  printList(context, { rows, columns, id: "Name" }, options);
   warnAll(context, warnings);
 }
 

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
 import { type Context, print } from "../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -26,7 +26,7 @@ export function addSnapshotsCommand(command: Command, context: Context): void {
       const local = await context.local();
       if (options.rm === undefined) {
         const { snapshots } = await local.listVolumeSnapshots({ name }, { signal });
-        context.stdout.write(formatList({ rows: snapshots.map(rowOf), columns: COLUMNS, id: "ID" }, options));
+        printList(context, { rows: snapshots.map(rowOf), columns: COLUMNS, id: "ID" }, options);
       } else {
         await local.removeVolumeSnapshot({ name, id: options.rm }, { signal });
         print(context, options.rm);

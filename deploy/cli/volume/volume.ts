@@ -9,7 +9,7 @@ import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -67,7 +67,7 @@ export function addVolume(command: Command, context: Context): void {
       if (options.cluster === true) return listClusterVolumes(context, options);
       const local = await context.local();
       const { volumes } = await collectPages(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
-      context.stdout.write(formatList({ rows: volumes.map(volumeRow), columns: COLUMNS, id: "Name" }, options));
+      printList(context, { rows: volumes.map(volumeRow), columns: COLUMNS, id: "Name" }, options);
     });
 
   command

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { FORMAT_HELP } from "../../options.ts";
 import { forEachRef } from "../../refs.ts";
 import { readPassphrase } from "../../system/backup-secrets.ts";
@@ -48,7 +48,7 @@ export function addDestinationCommands(command: Command, context: Context): void
     .action(async (options: ListOptions) => {
       const control = await context.control();
       const { destinations } = await collectPages(control.listBackupDestinations({}, { signal: context.signal }));
-      context.stdout.write(formatList({ rows: destinations.map(rowOf), columns: COLUMNS, id: "Name" }, options));
+      printList(context, { rows: destinations.map(rowOf), columns: COLUMNS, id: "Name" }, options);
     });
 
   addLocationFlags(command.command("update"))

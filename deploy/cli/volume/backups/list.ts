@@ -13,7 +13,7 @@ import {
 import { printRetention } from "../../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../../context.ts";
-import { type Columns, type ListOptions, type Row, formatList } from "../../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { warnAll } from "../cluster.ts";
 import { subjectOf } from "./progress.ts";
 
@@ -56,13 +56,13 @@ export async function listBackups(
   if (options.schedules === true) {
     const { states } = await collectPages(control.listBackupStates(request, { signal }));
     const rows = states.map((state) => scheduleRow(state, context.now()));
-    context.stdout.write(formatList({ rows, columns: SCHEDULE_COLUMNS, id: "Volume" }, options));
+    printList(context, { rows, columns: SCHEDULE_COLUMNS, id: "Volume" }, options);
     for (const { warnings } of states) warnAll(context, warnings);
     return;
   }
   const { backups, errors, warnings } = await collectPages(control.listBackups(request, { signal }));
   const rows = backups.map((backup) => backupRow(backup, options));
-  context.stdout.write(formatList({ rows, columns: BACKUP_COLUMNS, id: "ID" }, options));
+  printList(context, { rows, columns: BACKUP_COLUMNS, id: "ID" }, options);
   warnAll(context, warnings);
   for (const error of errors) warn(context, error);
   if (errors.length > 0) context.exit(1);
