@@ -51,7 +51,7 @@ const PACKAGES = {
   http: [...TEST, "wrk"],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
   volumes: [...TEST, "fuse3", "attr", "acl", ...POSTGRES_LIBRARIES],
-  security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "nginx-light", ...POSTGRES_LIBRARIES],
+  security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "vdeplug", "nginx-light", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
     "qemu-system-x86",

@@ -33,6 +33,8 @@ export interface Lab {
   readonly daemonFlags?: Readonly<Record<string, readonly string[]>>;
   /** Defaults to flat. */
   readonly topology?: Topology;
+  /** The delay in each direction of every site's uplink. */
+  readonly delayMs?: number;
 }
 
 /** The subnet of the router and, in a flat lab, of all nodes. Registries in it need no TLS certificate. */
@@ -44,6 +46,7 @@ const NAME = /^[a-z][a-z0-9-]{0,15}$/;
 export const NODES_MAX = 100;
 /** More managers would only slow down writes. */
 export const MANAGERS_MAX = 9;
+const DELAY_MS_MAX = 1_000;
 
 /** A node's paths and kernel object names. Names are short, because interface names are limited to 15 characters. */
 export interface LabNodePaths {
@@ -66,6 +69,10 @@ export function runDir(lab: string): string {
 
 export function switchNamespace(lab: string): string {
   return `tsl-${lab}`;
+}
+
+export function siteNamespace(lab: string, site: string): string {
+  return `tsl-${lab}.${site}`;
 }
 
 export function cgroupRoot(lab: string): string {
@@ -98,8 +105,9 @@ export function planLab(options: {
   readonly cdiSpecDir?: string | undefined;
   readonly metrics?: boolean | undefined;
   readonly topology?: Topology | undefined;
+  readonly delayMs?: number | undefined;
 }): Lab {
-  const { name, managers, workers, heartbeatPeriodMs, genericResources = [], topology = "flat" } = options;
+  const { name, managers, workers, heartbeatPeriodMs, genericResources = [], topology = "flat", delayMs = 0 } = options;
   if (!NAME.test(name)) {
     throw new SwarmError(
       "InvalidArgument",
@@ -111,6 +119,10 @@ export function planLab(options: {
     throw new SwarmError("InvalidArgument", `a lab can have at most ${MANAGERS_MAX} managers, got ${managers}`);
   if (managers + workers > NODES_MAX)
     throw new SwarmError("InvalidArgument", `a lab can have at most ${NODES_MAX} nodes, got ${managers + workers}`);
+  if (delayMs !== 0 && topology !== "sites")
+    throw new SwarmError("InvalidArgument", "--delay applies to the links between sites; add --topology sites");
+  if (delayMs < 0 || delayMs > DELAY_MS_MAX)
+    throw new SwarmError("InvalidArgument", `--delay must be between 0 and ${DELAY_MS_MAX} ms, got ${delayMs} ms`);
   const nodes = [
     ...Array.from({ length: managers }, (_, index) => ({ name: `m${index + 1}`, role: "manager" as const })),
     ...Array.from({ length: workers }, (_, index) => ({ name: `w${index + 1}`, role: "worker" as const })),
@@ -123,7 +135,8 @@ export function planLab(options: {
     ...(options.cdiSpecDir === undefined ? {} : { cdiSpecDir: options.cdiSpecDir }),
     ...(options.metrics === true ? { metrics: true } : {}),
     ...(topology === "flat" ? {} : { topology }),
-    nodes: nodes.map((node, index) => ({ ...node, address: layoutOf({ topology }).address(index) })),
+    ...(delayMs === 0 ? {} : { delayMs }),
+    nodes: nodes.map((node, index) => ({ ...node, address: layoutOf({ topology }).address(index, node.name) })),
   };
 }
 

@@ -2,9 +2,10 @@
 // partition is a drop rule there, so that nodes see packet loss and their links stay up.
 
 import { existsSync } from "node:fs";
-import { type Lab, type LabNode, labNodePaths, nodeOf, switchNamespace } from "./lab.ts";
-import { run } from "./run.ts";
-import { type LabLink, type Wiring, layoutOf } from "./topology.ts";
+import { delayLink } from "./delay.ts";
+import { type Lab, type LabNode, labNodePaths, nodeOf, siteNamespace, switchNamespace } from "./lab.ts";
+import { ip, run } from "./run.ts";
+import { type LabBridge, type LabLink, type LabSite, type Wiring, layoutOf } from "./topology.ts";
 
 export type Direction = "in" | "out" | "both";
 
@@ -16,15 +17,23 @@ const ROUTER_CHAINS = [
   { name: "outgoing", rules: "snat", base: "nat hook postrouting priority 100" },
 ] as const;
 
+/** The site router's table. Like many real ones, the router itself answers connection attempts with a reset. */
+const SITE_RULES = `table ip router {
+chain outgoing {
+type nat hook postrouting priority 100
+oifname "eth0" masquerade fully-random
+}
+chain inbound {
+type filter hook forward priority 0
+iifname "eth0" ct state != { established, related } drop
+}
+}
+`;
+
 export async function createSwitch(lab: Lab, signal: AbortSignal): Promise<void> {
   const namespace = switchNamespace(lab.name);
   await run("ip", ["netns", "add", namespace], { signal });
-  const commands = layoutOf(lab).bridges.flatMap(({ name, address }) => [
-    `link add ${name} type bridge`,
-    `addr add ${address} dev ${name}`,
-    `link set ${name} up`,
-  ]);
-  await ip(namespace, commands, signal);
+  await ip(namespace, layoutOf(lab).bridges.flatMap(bridgeCommands), signal);
   if (lab.topology === undefined) return;
   // A bridge keeps its MTU as ports are added only if it was set after the bridge was created.
   const mtus = layoutOf(lab).bridges.flatMap(({ name, mtu }) =>
@@ -32,25 +41,58 @@ export async function createSwitch(lab: Lab, signal: AbortSignal): Promise<void>
   );
   await ip(namespace, ["link set lo up", ...mtus], signal);
   await enable(namespace, "ip_forward", signal);
+  for (const site of layoutOf(lab).sites ?? []) await createSite(lab, site, signal);
+}
+
+async function createSite(lab: Lab, { bridge, name, uplink }: LabSite, signal: AbortSignal): Promise<void> {
+  const namespace = siteNamespace(lab.name, name);
+  const router = switchNamespace(lab.name);
+  await run("ip", ["netns", "add", namespace], { signal });
+  if (lab.delayMs === undefined) await ip(namespace, [vethCommand(uplink, router)], signal);
+  else {
+    await ip(namespace, [vethCommand({ ...uplink, device: "wire" }, router)], signal);
+    await delayLink(namespace, { from: "wire", device: uplink.device, delayMs: lab.delayMs }, signal);
+  }
+  await ip(namespace, ["link set lo up", ...addressCommands(uplink), ...bridgeCommands(bridge)], signal);
+  await ip(router, routerCommands(uplink), signal);
+  await nft(namespace, SITE_RULES, signal);
+  await enable(namespace, "ip_forward", signal);
+}
+
+function bridgeCommands({ name, address }: LabBridge): readonly string[] {
+  return [`link add ${name} type bridge`, `addr add ${address} dev ${name}`, `link set ${name} up`];
+}
+
+/** Returns the namespace in which the node's links end. */
+function routerOf(lab: Lab, node: LabNode): string {
+  const { site } = layoutOf(lab).wiring(node);
+  return site === undefined ? switchNamespace(lab.name) : siteNamespace(lab.name, site);
+}
+
+export function siteNamespaces(lab: Lab): readonly string[] {
+  return (layoutOf(lab).sites ?? []).map(({ name }) => siteNamespace(lab.name, name));
 }
 
 export async function connectNode(lab: Lab, node: LabNode, signal: AbortSignal): Promise<void> {
   const { netns } = labNodePaths(lab.name, node.name);
-  const router = switchNamespace(lab.name);
+  const router = routerOf(lab, node);
   const { links, rules } = layoutOf(lab).wiring(node);
   await run("ip", ["netns", "add", netns], { signal });
-  await ip(netns, ["link set lo up", ...links.flatMap((link) => nodeCommands(link, router))], signal);
+  await ip(netns, ["link set lo up", ...links.flatMap((link) => [vethCommand(link, router), ...addressCommands(link)])], signal);
   await ip(router, links.flatMap(routerCommands), signal);
-  if (rules !== undefined) await nft(lab, routerScript(rules), signal);
+  if (rules !== undefined) await nft(router, routerScript(rules), signal);
   // Strict reverse path filtering is the default of Red Hat's distributions and of many hardening guides.
   if (lab.topology !== undefined) await enable(netns, "conf/all/rp_filter", signal);
 }
 
-function nodeCommands({ device, address, port, gateway, mtu }: LabLink, router: string): readonly string[] {
+function vethCommand({ device, port, mtu }: LabLink, router: string): string {
   const size = mtu === undefined ? "" : ` mtu ${mtu}`;
+  return `link add ${device}${size} type veth peer name ${port}${size} netns ${router}`;
+}
+
+function addressCommands({ device, address, gateway }: LabLink): readonly string[] {
   const onLink = address.endsWith("/32") ? ` dev ${device} onlink` : "";
   return [
-    `link add ${device}${size} type veth peer name ${port}${size} netns ${router}`,
     `addr add ${address} dev ${device}`,
     `link set ${device} up`,
     ...(gateway === undefined ? [] : [`route add default via ${gateway}${onLink}`]),
@@ -73,8 +115,8 @@ function routerScript(rules: NonNullable<Wiring["rules"]>): string {
 
 /** Deletes the namespaces, which also deletes their interfaces. Missing namespaces are ignored. */
 export async function removeNamespaces(lab: Lab, signal: AbortSignal): Promise<void> {
-  const namespaces = [...lab.nodes.map((node) => labNodePaths(lab.name, node.name).netns), switchNamespace(lab.name)];
-  for (const namespace of namespaces) {
+  const nodes = lab.nodes.map((node) => labNodePaths(lab.name, node.name).netns);
+  for (const namespace of [...nodes, ...siteNamespaces(lab), switchNamespace(lab.name)]) {
     if (existsSync(`/run/netns/${namespace}`)) await run("ip", ["netns", "delete", namespace], { signal });
   }
 }
@@ -97,12 +139,12 @@ export async function cutNode(
       `chain ${hook} {\ntype filter hook ${hook} priority 0\n${rules.filter((rule) => appliesToHook(rule, hook)).join("\n")}\n}`,
   );
   const script = `table ${table} {}\ndelete table ${table}\ntable ${table} {\n${chains.join("\n")}\n}\n`;
-  await nft(lab, script, signal);
+  await nft(routerOf(lab, nodeOf(lab, node)), script, signal);
 }
 
 export async function healNode(lab: Lab, node: string, signal: AbortSignal): Promise<void> {
   const { table } = cutOf(lab, node);
-  await nft(lab, `table ${table} {}\ndelete table ${table}\n`, signal);
+  await nft(routerOf(lab, nodeOf(lab, node)), `table ${table} {}\ndelete table ${table}\n`, signal);
 }
 
 /** Returns the node's ports as a set, and the family and name of the table that cuts them. */
@@ -117,15 +159,11 @@ function appliesToHook(rule: string, hook: string): boolean {
   return hook === "output" ? rule.startsWith("oifname") : true;
 }
 
-async function ip(namespace: string, commands: readonly string[], signal: AbortSignal): Promise<void> {
-  await run("ip", ["-n", namespace, "-batch", "-"], { signal, input: `${commands.join("\n")}\n` });
-}
-
 /** Sets a sysctl under net.ipv4 to 1. */
 async function enable(namespace: string, name: string, signal: AbortSignal): Promise<void> {
   await run("ip", ["netns", "exec", namespace, "tee", `/proc/sys/net/ipv4/${name}`], { signal, input: "1\n" });
 }
 
-async function nft(lab: Lab, script: string, signal: AbortSignal): Promise<void> {
-  await run("ip", ["netns", "exec", switchNamespace(lab.name), "nft", "-f", "-"], { signal, input: script });
+async function nft(namespace: string, script: string, signal: AbortSignal): Promise<void> {
+  await run("ip", ["netns", "exec", namespace, "nft", "-f", "-"], { signal, input: script });
 }

@@ -100,6 +100,17 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
   await unmountAll(join(stateDir, "volumes"));
 }
 
+/** Kills every process in a router's network namespace. */
+export async function killProcessesIn(netns: string): Promise<void> {
+  const inode = namespaceInode(`/run/netns/${netns}`);
+  if (inode === undefined) return;
+  await untilGone(() => {
+    const pids = processesIn(inode);
+    pids.forEach(kill);
+    return pids;
+  }, netns);
+}
+
 /**
  * Releases the network namespaces that the daemon pinned under a directory, which would otherwise survive the power
  * failure.

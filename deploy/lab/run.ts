@@ -42,3 +42,8 @@ export function run(
     child.stdin.end(options.input ?? "");
   });
 }
+
+/** Runs `ip` commands in a network namespace. */
+export async function ip(namespace: string, commands: readonly string[], signal: AbortSignal): Promise<void> {
+  await run("ip", ["-n", namespace, "-batch", "-"], { signal, input: `${commands.join("\n")}\n` });
+}

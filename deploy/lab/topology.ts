@@ -1,7 +1,7 @@
 // The network layouts that a lab can have, modeled on rented servers. Each says how a node is wired to the lab's
 // router, what the router does to its packets, and which address flag a user would give there. Pure.
 
-export const TOPOLOGIES = ["flat", "two-interfaces", "nat", "routed", "point-to-point"] as const;
+export const TOPOLOGIES = ["flat", "two-interfaces", "nat", "routed", "point-to-point", "sites"] as const;
 export type Topology = (typeof TOPOLOGIES)[number];
 
 /** A bridge in the router's namespace. */
@@ -30,7 +30,17 @@ export interface LabLink {
   readonly mtu?: number;
 }
 
+/** A private network behind a NAT router of its own, which changes ports and forwards nothing inbound. */
+export interface LabSite {
+  readonly name: string;
+  /** The site router's link to the lab's router. */
+  readonly uplink: LabLink;
+  readonly bridge: LabBridge;
+}
+
 export interface Wiring {
+  /** If set, the links end at this site's router instead of the lab's. */
+  readonly site?: string;
   readonly links: readonly LabLink[];
   /** Rules for the router's chains, by hook. */
   readonly rules?: { readonly [Hook in "guard" | "dnat" | "snat"]?: string };
@@ -38,8 +48,9 @@ export interface Wiring {
 
 export interface Layout {
   readonly bridges: readonly LabBridge[];
-  /** Returns the address that other nodes use for the node with this index. */
-  address(index: number): string;
+  readonly sites?: readonly LabSite[];
+  /** Returns the address that other nodes use for the node with this index. In a site, only its neighbors can. */
+  address(index: number, name: string): string;
   wiring(node: { readonly name: string; readonly address: string }): Wiring;
   /** Returns `--advertise-addr` for `swarm init` or `swarm join`, or "" if a user would leave it out. */
   advertise(node: { readonly address: string; readonly role: string }, command: "init" | "join"): string;
@@ -53,6 +64,15 @@ const FIRST_HOST = 11;
 const PUBLIC = "203.0.113";
 const SWITCH: LabBridge = { name: "br0", address: `${ROUTER}/24` };
 const PUBLIC_SWITCH: LabBridge = { name: "br1", address: `${PUBLIC}.1/24` };
+/** Every site has this subnet, as home and office networks do. */
+const PRIVATE = "192.168.1";
+const SITES: readonly LabSite[] = ["a", "b"].map((letter, index) => ({
+  name: `site-${letter}`,
+  uplink: bridged({ port: `site-${letter}`, address: `${PUBLIC}.${201 + index}`, bridge: "br1" }),
+  bridge: { name: "lan", address: `${PRIVATE}.1/24` },
+}));
+/** The sites of w1 to w4, repeated for further workers. The fourth has a public address. */
+const WORKER_SITES = ["site-a", "site-b", "site-a", undefined] as const;
 
 const LAYOUTS: Readonly<Record<Topology, Layout>> = {
   flat: {
@@ -114,6 +134,21 @@ const LAYOUTS: Readonly<Record<Topology, Layout>> = {
     },
     advertise: () => "",
   },
+  sites: {
+    bridges: [SWITCH, PUBLIC_SWITCH],
+    sites: SITES,
+    // Workers in different sites have the same private address.
+    address: (index, name) =>
+      siteOf(name) === undefined
+        ? `${PUBLIC}.${FIRST_HOST + index}`
+        : `${PRIVATE}.${FIRST_HOST + Math.floor(workerIndex(name) / 2)}`,
+    wiring: ({ name, address }) => {
+      const site = siteOf(name);
+      const links = [bridged({ port: name, address, bridge: site === undefined ? "br1" : "lan" })];
+      return site === undefined ? { links } : { site, links };
+    },
+    advertise: () => "",
+  },
 };
 
 export function layoutOf({ topology = "flat" }: { readonly topology?: Topology | undefined }): Layout {
@@ -125,6 +160,14 @@ function bridged(on: { readonly port: string; readonly address: string; readonly
   const { address, bridge: name, port } = on;
   const gateway = address.replace(/\d+$/, "1");
   return { device: "eth0", address: `${address}/24`, port, to: { kind: "bridge", name }, gateway };
+}
+
+function siteOf(node: string): string | undefined {
+  return node.startsWith("w") ? WORKER_SITES[workerIndex(node) % WORKER_SITES.length] : undefined;
+}
+
+function workerIndex(node: string): number {
+  return Number(node.slice(1)) - 1;
 }
 
 function hostOf(address: string): string {

@@ -8,8 +8,8 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { demoImage } from "../packaging/demo-image/path.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
-import { createSwitch, connectNode, removeNamespaces } from "./network.ts";
-import { powerOff, removeCgroups, startDaemon, unmountAll } from "./process.ts";
+import { createSwitch, connectNode, removeNamespaces, siteNamespaces } from "./network.ts";
+import { killProcessesIn, powerOff, removeCgroups, startDaemon, unmountAll } from "./process.ts";
 
 export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   if (existsSync(labDir(lab.name)))
@@ -51,6 +51,7 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
     }
   };
   for (const node of lab.nodes) await attempt(() => powerOff(lab, node.name));
+  for (const netns of siteNamespaces(lab)) await attempt(() => killProcessesIn(netns));
   await attempt(() => unmountAll(labDir(lab.name)));
   await attempt(() => removeNamespaces(lab, signal));
   await attempt(() => removeCgroups(cgroupRoot(lab.name), signal));

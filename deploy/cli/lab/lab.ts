@@ -29,6 +29,7 @@ interface UpOptions extends Named {
   readonly metrics?: boolean;
   readonly cdiSpecDir?: string;
   readonly topology: Topology;
+  readonly delay?: string;
   readonly nodeGenericResource?: readonly string[];
 }
 
@@ -60,6 +61,7 @@ export function addLab(command: Command, context: Context): void {
     .option("--cdi-spec-dir <directory>", "Directory of CDI specifications for every node", (path) => resolve(path))
     .option("--metrics", "Serve metrics on port 9323 of every node")
     .addOption(new Option("--topology <topology>", "Network between the nodes").choices(TOPOLOGIES).default("flat"))
+    .option("--delay <duration>", "Delay in each direction of every site's uplink (needs --topology sites)")
     .action(async (options: UpOptions) => {
       mustBeRoot();
       const managers = parseIntegerFlag(options.managers, { flag: "--managers", min: 1, max: MANAGERS_MAX });
@@ -75,6 +77,7 @@ export function addLab(command: Command, context: Context): void {
         metrics: options.metrics,
         cdiSpecDir: options.cdiSpecDir,
         topology: options.topology,
+        delayMs: options.delay === undefined ? undefined : parseDuration(options.delay),
         genericResources: options.nodeGenericResource,
       });
       await labUp(lab, signal);

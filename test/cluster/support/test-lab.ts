@@ -40,6 +40,7 @@ export interface TestLabOptions {
   readonly cdiSpecDir?: string;
   readonly metrics?: boolean;
   readonly topology?: Topology;
+  readonly delayMs?: number;
   /** Replaces the default setup, which is that of `lab up`. */
   readonly up?: (lab: Lab) => Promise<void>;
 }
