@@ -88,7 +88,7 @@ async function join(
       signal.throwIfAborted();
       throw new SwarmError(
         "FailedPrecondition",
-        `the leader cannot reach this node at ${request.addr}: ${errorText(error)}`,
+        `the leader cannot reach this node at ${request.addr}: ${errorText(error)}; a manager behind NAT needs a forwarded port and --advertise-addr PUBLIC-IP`,
         { cause: error },
       );
     }

@@ -1,7 +1,8 @@
 // `tsswarm node promote` and `demote`. They set the desired role, which the managers and the node then apply.
 
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { type Context, print } from "../context.ts";
+import { isBehindNat } from "../../../proto/model/network/nat.ts";
+import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { changeNode } from "./change.ts";
 
@@ -26,7 +27,16 @@ export async function changeRoles(
 ): Promise<void> {
   const { already, done, role } = ROLE_CHANGES[wanted];
   await forEachRef(context, refs, async (ref) => {
-    const { isChanged } = await changeNode(context, ref, ({ spec }) => (spec.role === role ? undefined : { role }));
+    let isTranslated = false;
+    const { isChanged } = await changeNode(context, ref, (node) => {
+      isTranslated = isBehindNat(node);
+      return node.spec.role === role ? undefined : { role };
+    });
+    if (isTranslated && wanted === "manager")
+      warn(
+        context,
+        `WARNING: ${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
+      );
     print(context, isChanged ? done(ref) : already(ref));
   });
 }

@@ -32,7 +32,7 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
     resources,
     dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
     volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),
-    tunnel: maskOf<TunnelSupport>()(["implementation", "publicKey", "nextPublicKey", "localAddr"], {}),
+    tunnel: maskOf<TunnelSupport>()(["implementation", "publicKey", "nextPublicKey", "localAddr", "ownAddrs"], {}),
   },
 );
 
