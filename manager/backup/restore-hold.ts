@@ -4,6 +4,7 @@
 import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State, RestoreHold, TaskStatus } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
+import { sharesRouter } from "../../proto/model/network/nat.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { keptTasks } from "../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -54,7 +55,9 @@ export async function beginHold(
     await draft.update((tx) => tx.nodes.update({ ...node, status }));
   }
   await renewUnstarted(draft, self.random);
-  const replaced = nodes.filter((node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr));
+  const replaced = nodes.filter(
+    (node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr) && !sharesRouter(node, nodes),
+  );
   await draft.update((tx) =>
     setHold(tx, {
       ...RestoreHold.create(),

@@ -37,6 +37,8 @@ export function checkDescription(description: NodeDescription | undefined): Node
     if (!TEXT.test(key) || key === "" || value.length > LABEL_LENGTH_MAX) throw wrong("label", key);
   if (description.resources !== undefined) checkResources(description.resources);
   if (description.dataPath !== undefined) checkDataPath(description.dataPath);
+  const ownAddr = description.tunnel?.ownAddrs.find((addr) => parseAddress(addr) === undefined);
+  if (ownAddr !== undefined) throw wrong("address", ownAddr);
   const drivers = description.volumeSupport?.drivers ?? [];
   const driver = drivers.find((name) => !TEXT.test(name));
   if (driver !== undefined) throw wrong("volume driver", driver);

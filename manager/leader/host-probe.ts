@@ -1,7 +1,9 @@
 // Checks whether a host is up by opening a TCP connection. Both an accepted and a refused connection count, so the
-// state of its daemon does not matter. No data is sent.
+// state of its daemon does not matter. No data is sent. A host behind NAT is pinged through the tunnel, because its
+// router would respond in its place.
 
 import { type Socket, connect } from "node:net";
+import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { HostAnswer, HostProbe } from "../dispatcher/liveness/host-watch.ts";
@@ -9,7 +11,21 @@ import type { HostAnswer, HostProbe } from "../dispatcher/liveness/host-watch.ts
 /** Errors that only the host itself or its firewall can cause. */
 const ANSWERS: readonly string[] = ["ECONNREFUSED", "ECONNRESET"];
 
-export function tcpHostProbe(clock: Clock): HostProbe {
+/** Pings a node through the tunnel. Returns whether it responded, or undefined if there is no tunnel to it. */
+export type TunnelPing = (nodeId: string, timeoutMs: number) => Promise<boolean> | undefined;
+
+export function tcpHostProbe(clock: Clock, ping?: TunnelPing): HostProbe {
+  const direct = directProbe(clock);
+  return async (host, options) => {
+    const { behindNat, signal, timeoutMs } = options;
+    if (behindNat === undefined) return direct(host, options);
+    const pinged = ping?.(behindNat.nodeId, timeoutMs);
+    if (pinged !== undefined) return (await abortable(pinged, signal)) ? "answered" : "silent";
+    return behindNat.isShared ? "silent" : direct(host, options);
+  };
+}
+
+function directProbe(clock: Clock): HostProbe {
   return (host, { timeoutMs, signal }) =>
     new Promise<HostAnswer>((resolve, reject) => {
       if (signal.aborted) {

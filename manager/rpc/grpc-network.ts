@@ -10,7 +10,7 @@ import { RaftService } from "../../proto/gen/raft.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../proto/rpc/channel.ts";
 import { ACCESS } from "./access.ts";
-import { tcpHostProbe } from "../leader/host-probe.ts";
+import { type TunnelPing, tcpHostProbe } from "../leader/host-probe.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { ManagerLink } from "./peers.ts";
 import { GrpcTransport } from "../replication/grpc/grpc-transport.ts";
@@ -21,6 +21,7 @@ export interface GrpcNetworkOptions {
   readonly advertiseAddr: string;
   /** Uses this node's current certificate. */
   readonly dial: (addr: string) => RpcChannel;
+  readonly pingTunnel?: TunnelPing;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -30,7 +31,7 @@ export function grpcNetwork(options: GrpcNetworkOptions): ManagerNetwork {
   const { advertiseAddr, clock, dial, random } = options;
   return {
     connect: (addr) => linkOver(dial(addr)),
-    probeHost: tcpHostProbe(clock),
+    probeHost: tcpHostProbe(clock, options.pingTunnel),
     raft: (receiver, self, checkPeer) => {
       const logger = options.logger.child("raft");
       const transport = new GrpcTransport({

@@ -2,7 +2,7 @@
 // a host that is really gone, often the previous leader's, lose their connections.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { type HostProbe, PROBE_MS } from "./host-watch.ts";
+import { type HostProbe, type NatHost, PROBE_MS } from "./host-watch.ts";
 
 /** Results in 100 probes per second. */
 const PROBES_PER_ROUND = 50;
@@ -14,6 +14,7 @@ export interface AbsentHost {
   /** IP address without a port. */
   readonly addr: string;
   readonly isManager: boolean;
+  readonly behindNat?: NatHost | undefined;
 }
 
 export interface AbsentHostsOptions {
@@ -34,10 +35,12 @@ export async function probeAbsentHosts(
   const dueMs = clock.monotonicMs() + REGISTER_MS;
   // Nothing listens on a worker's cluster port, so firewalls often drop the probe.
   let workersAnswer = false;
-  const ask = async ({ nodeId, addr, isManager }: AbsentHost): Promise<void> => {
-    const isSilent = (await probe(addr, { timeoutMs: PROBE_MS, signal })) === "silent";
-    if (!isSilent && !isManager) workersAnswer = true;
-    onVerdict(nodeId, isSilent && (isManager || workersAnswer || clock.monotonicMs() >= dueMs));
+  const ask = async ({ nodeId, addr, isManager, behindNat }: AbsentHost): Promise<void> => {
+    const isSilent = (await probe(addr, { timeoutMs: PROBE_MS, signal, behindNat })) === "silent";
+    // A host behind NAT has another firewall than the other workers, so neither says anything about the other.
+    const isComparable = behindNat === undefined;
+    if (!isSilent && !isManager && isComparable) workersAnswer = true;
+    onVerdict(nodeId, isSilent && (isManager || (workersAnswer && isComparable) || clock.monotonicMs() >= dueMs));
   };
   let queue = hosts.toSorted((a, b) => Number(b.isManager) - Number(a.isManager));
   while (queue.length > 0) {

@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import { type HostProbe, PROBE_MS, HOST_DEAD_MS } from "./host-watch.ts";
+import { type HostProbe, type NatHost, PROBE_MS, HOST_DEAD_MS } from "./host-watch.ts";
 
 /** Results in 100 probes per second. */
 const PROBES_PER_ROUND = 50;
@@ -15,6 +15,7 @@ export interface DownHostsOptions {
   readonly probe: HostProbe;
   /** Returns the node's IP address if it is stored as down with a responding host, and undefined otherwise. */
   readonly addressOf: (nodeId: string) => string | undefined;
+  readonly natOf?: (nodeId: string) => NatHost | undefined;
   /** Called after every further failed probe, until `addressOf` returns undefined. */
   readonly onUnresponsive: (nodeId: string) => void;
 }
@@ -44,9 +45,10 @@ export class DownHosts {
   }
 
   async #probe(nodeId: string, signal: AbortSignal): Promise<void> {
-    const { addressOf, onUnresponsive, probe } = this.#options;
+    const { addressOf, natOf, onUnresponsive, probe } = this.#options;
     const addr = addressOf(nodeId);
-    const answer = addr === undefined ? undefined : await probe(addr, { timeoutMs: PROBE_MS, signal });
+    const options = { timeoutMs: PROBE_MS, signal, behindNat: natOf?.(nodeId) };
+    const answer = addr === undefined ? undefined : await probe(addr, options);
     const failures = answer === "silent" ? (this.#failures.get(nodeId) ?? 0) + 1 : 0;
     this.#failures.delete(nodeId);
     if (answer !== undefined) this.#failures.set(nodeId, failures);

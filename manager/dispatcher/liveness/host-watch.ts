@@ -9,12 +9,19 @@ export type HostAnswer = "answered" | "silent";
 
 /**
  * Probes the host at an IP address. Returns "silent" if it does not respond within `timeoutMs` or is unreachable.
- * Rejects only when the signal aborts.
+ * Rejects only when the signal aborts. If `behindNat` is set, the probe takes the tunnel to that node where there is one.
  */
 export type HostProbe = (
   addr: string,
-  options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  options: { readonly timeoutMs: number; readonly signal: AbortSignal; readonly behindNat?: NatHost | undefined },
 ) => Promise<HostAnswer>;
+
+/** A node whose address may be a router's, which responds whether or not the node does. */
+export interface NatHost {
+  readonly nodeId: string;
+  /** Whether the address is certainly a router's. Otherwise it may be translated 1:1. */
+  readonly isShared: boolean;
+}
 
 export interface HostWatchOptions {
   readonly clock: Clock;

@@ -11,6 +11,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
+import { isBehindNat, sharesRouter } from "../../../proto/model/network/nat.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
@@ -20,7 +21,7 @@ import { probeAbsentHosts } from "./absent-hosts.ts";
 import type { BatchWriter, Write } from "../batch-writer.ts";
 import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
-import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
+import { type HostProbe, HostWatch, HOST_DEAD_MS, type NatHost } from "./host-watch.ts";
 import { hostSilent, nodeState, taskOrphaned } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
@@ -77,6 +78,7 @@ export class NodeLiveness {
         const status = store.view().nodes.get(nodeId)?.status;
         return status?.hostAnswers === true ? status.addr : undefined;
       },
+      natOf: (nodeId) => natOf(store, nodeId),
       onUnresponsive: (nodeId) => this.#write([hostSilent(nodeId)], "failed to record an unresponsive host"),
     });
   }
@@ -178,6 +180,7 @@ export class NodeLiveness {
         nodeId: id,
         addr: status.addr,
         isManager: managerStatus !== undefined,
+        behindNat: natOf(store, id),
       }));
     await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
   }
@@ -243,6 +246,12 @@ export class NodeLiveness {
       this.#options.logger.warn(trouble, { error: errorText(error) });
     });
   }
+}
+
+function natOf(store: Store, nodeId: string): NatHost | undefined {
+  const { nodes } = store.view();
+  const node = nodes.get(nodeId);
+  return node !== undefined && isBehindNat(node) ? { nodeId, isShared: sharesRouter(node, nodes.all()) } : undefined;
 }
 
 function heartbeatPeriod(store: Store): number {

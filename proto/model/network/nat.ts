@@ -17,6 +17,11 @@ export function isBehindNat({ description, status }: Pick<NormalizedNode, "descr
   return source !== undefined && !own.map(parseAddress).some((each) => each?.address === source.address);
 }
 
+/** Whether the node's source address is certainly a router's, because another node has it too. */
+export function sharesRouter(node: NormalizedNode, nodes: readonly NormalizedNode[]): boolean {
+  return isBehindNat(node) && nodes.some(({ id, status }) => id !== node.id && status.addr === node.status.addr);
+}
+
 export interface RelayHints {
   /** The relay so far, which stays while it qualifies. */
   readonly current?: string | undefined;
