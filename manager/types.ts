@@ -16,6 +16,7 @@ import type { PostWebhook } from "./alerts/sender.ts";
 import type { AcmeHttp } from "./certificates/acme.ts";
 import type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 import type { History } from "./history/types.ts";
+import type { TunnelPing } from "./leader/host-probe.ts";
 import type { ManagerNetwork } from "./rpc/network.ts";
 import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
@@ -32,6 +33,8 @@ export interface GroupManagerOptions {
   readonly advertiseAddr: string;
   /** Connects to the manager at host:port, using this node's current certificate. */
   readonly dial: (addr: string) => RpcChannel;
+  /** Probes the hosts of nodes behind NAT. */
+  readonly pingTunnel?: TunnelPing;
   /** Replaces gRPC over `dial`, for tests and the simulator. */
   readonly network?: ManagerNetwork;
   /** This node's connection to the cluster's Redis. */

@@ -22,7 +22,10 @@ export async function delayLink(
   const dirs = (process.env["PATH"] ?? "").split(":");
   const missing = PROGRAMS.find((name) => !dirs.some((dir) => existsSync(join(dir, name))));
   if (missing !== undefined)
-    throw new SwarmError("FailedPrecondition", `command ${missing} not found; --delay needs the Debian packages vde-wirefilter and vdeplug`);
+    throw new SwarmError(
+      "FailedPrecondition",
+      `command ${missing} not found; --delay needs the Debian packages vde-wirefilter and vdeplug`,
+    );
   const taps = [device, FAR_TAP];
   await ip(
     namespace,

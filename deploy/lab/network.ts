@@ -78,7 +78,11 @@ export async function connectNode(lab: Lab, node: LabNode, signal: AbortSignal):
   const router = routerOf(lab, node);
   const { links, rules } = layoutOf(lab).wiring(node);
   await run("ip", ["netns", "add", netns], { signal });
-  await ip(netns, ["link set lo up", ...links.flatMap((link) => [vethCommand(link, router), ...addressCommands(link)])], signal);
+  await ip(
+    netns,
+    ["link set lo up", ...links.flatMap((link) => [vethCommand(link, router), ...addressCommands(link)])],
+    signal,
+  );
   await ip(router, links.flatMap(routerCommands), signal);
   if (rules !== undefined) await nft(router, routerScript(rules), signal);
   // Strict reverse path filtering is the default of Red Hat's distributions and of many hardening guides.

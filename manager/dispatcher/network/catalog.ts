@@ -131,7 +131,7 @@ export class NetworkCatalog {
     if (this.#goneHosts.has(nodeId) === isGone) return [];
     if (isGone) this.#goneHosts.add(nodeId);
     else this.#goneHosts.delete(nodeId);
-    return this.#touchEndpointsOn(nodeId);
+    return [...this.#observeTunnels(), ...this.#touchEndpointsOn(nodeId)];
   }
 
   /** Returns the keys of all entries that the node needs. */
@@ -221,7 +221,11 @@ export class NetworkCatalog {
 
   /** A node's end of the tunnel also depends on the other nodes, the networks and the cluster. */
   #observeTunnels(): readonly TableInvalidation[] {
-    const [before, after] = [this.#tunnels, tunnelEntries(this.#view(), this.#path.tunnel)];
+    const before = this.#tunnels;
+    const after = tunnelEntries(this.#view(), this.#path.tunnel, {
+      current: before.entries().find(([, { relay }]) => relay)?.[0],
+      isGone: (nodeId) => this.#goneHosts.has(nodeId),
+    });
     this.#tunnels = after;
     const ids = [...new Set([...before.keys(), ...after.keys()])];
     const changed = ids.filter((id) => !equalValues(before.get(id), after.get(id)));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { type AbsentHostsOptions, probeAbsentHosts } from "../../../../manager/dispatcher/liveness/absent-hosts.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 
-/** Nodes whose names begin with "m" are managers. */
+/** Nodes whose names begin with "m" are managers, and those with "n" are behind NAT. */
 class World {
   readonly clock = new ManualClock();
   readonly asked: string[] = [];
@@ -28,7 +28,12 @@ class World {
       isAbsent: (id) => this.absent.has(id),
       onVerdict: (id, isGone) => (isGone ? this.gone.add(id) : this.gone.delete(id)),
     };
-    const hosts = nodes.map((id) => ({ nodeId: id, addr: id, isManager: id.startsWith("m") }));
+    const hosts = nodes.map((id) => ({
+      nodeId: id,
+      addr: id,
+      isManager: id.startsWith("m"),
+      behindNat: id.startsWith("n") ? { nodeId: id, isShared: false } : undefined,
+    }));
     this.running = probeAbsentHosts(hosts, options, new AbortController().signal);
   }
 
@@ -50,6 +55,13 @@ test("if no worker replies, as behind a firewall, workers have ten seconds to re
   assert.deepEqual(await w.goneAfter(8_000), ["m1"]);
   w.absent.delete("w1");
   assert.deepEqual(await w.goneAfter(2_000), ["m1", "w2"]);
+});
+
+test("hosts behind NAT and other workers are no evidence about each other's firewalls", async () => {
+  assert.deepEqual(await new World(["n1", "w1"], ["w1"]).goneAfter(8_000), []);
+  const w = new World(["n1", "w1"], ["n1"]);
+  assert.deepEqual(await w.goneAfter(8_000), []);
+  assert.deepEqual(await w.goneAfter(2_000), ["n1"]);
 });
 
 test("many hosts are probed in turns, managers first, until all have registered", async () => {
