@@ -7,6 +7,7 @@ import { SwarmError } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
 import type { DataPath, NodeDescription, VolumeSupport } from "../proto/gen/objects.ts";
 import type { GenericResource } from "../proto/gen/specs.ts";
+import type { TunnelSupport } from "../proto/gen/tunnel.ts";
 
 export interface DescribeOptions {
   readonly hostname: string;
@@ -16,6 +17,8 @@ export interface DescribeOptions {
   readonly genericResources: readonly GenericResource[];
   /** Undefined if this node is not in a cluster. */
   readonly dataPath: DataPath | undefined;
+  /** Undefined if this node is not in a cluster. */
+  readonly tunnel?: TunnelSupport | undefined;
   readonly diskNearlyFull: boolean;
   readonly volumeSupport: VolumeSupport;
 }
@@ -34,6 +37,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     engineLabels: options.engineLabels,
     kernelVersion: release(),
     dataPath: options.dataPath,
+    tunnel: options.tunnel,
     diskNearlyFull: options.diskNearlyFull,
     shuttingDown: false,
     volumeSupport: options.volumeSupport,

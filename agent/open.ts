@@ -64,6 +64,7 @@ import { DnsHandover } from "./network/dns/handover.ts";
 import { ClusterNetworks } from "./network/cluster-networks.ts";
 import { Overlay } from "./network/overlay/overlay.ts";
 import { SourceAddress } from "./network/path/source-address.ts";
+import { WireguardTunnel } from "./network/tunnel/tunnel.ts";
 import { VirtualAddresses } from "./network/vip/vip.ts";
 import { RouterLink } from "./router-link.ts";
 import { openHaproxyProcess } from "./router/process/haproxy-process.ts";
@@ -193,6 +194,7 @@ export async function openAgentComponents(
       engineLabels: options.labels,
       genericResources: options.genericResources,
       dataPath: await clusterNetworks.dataPath(),
+      tunnel: await clusterNetworks.tunnelSupport(),
       diskNearlyFull: await isDiskNearlyFull(),
       volumeSupport: { ...volumeEngines(), drivers: await plugins.drivers() },
     });
@@ -214,9 +216,11 @@ export async function openAgentComponents(
   });
   const handover = DnsHandover.open({ ...networkOptions, runDir, stateDir });
   const dnsOptions = { ...networkOptions, random, hostServers: hostDnsServers, handover };
+  const tunnel = new WireguardTunnel({ ...networkOptions, worker: bridge.worker, runDir });
   const clusterNetworks: ClusterNetworks = new ClusterNetworks({
     ...networkOptions,
     bridge,
+    tunnel,
     onApplied: (table) => router.take(table),
     components: ({ id, dataPathAddr, dataPathPort }) => {
       const { worker } = bridge;
@@ -226,6 +230,7 @@ export async function openAgentComponents(
       const lead: VirtualAddresses["lead"] = (containerId, addresses) => services.lead(containerId, addresses);
       return [
         new Isolation({ worker, nodeId: id, bridgeSubnets: bridge.subnets() }),
+        tunnel.component(id),
         new Overlay({ dir: join(runDir, "netns"), worker, nodeId: id, dataPath }),
         new DirectNetworks({ worker, nodeId: id, dataPath }),
         new Macvlans({ worker }),

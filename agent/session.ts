@@ -19,6 +19,7 @@ import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks
 import type { RoutersService } from "../proto/gen/routes.ts";
 import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
+import type { Notifier } from "../proto/base/notifier.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import {
@@ -128,6 +129,8 @@ export interface NetworkFollower {
   connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, guests?: AttachmentClient): void;
   /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
   programPorts?(): readonly string[];
+  /** Raised when the network's part of the node description has changed and managers should know at once. */
+  readonly descriptionChanged?: Notifier | undefined;
   /** The latest results of probing other nodes. If absent, the node does not probe. */
   pathReport?(): PathReport | undefined;
   /** Serves this node's side of a connectivity probe between nodes. If absent, the node does not take part. */
@@ -185,7 +188,10 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
           await report(options, { sessionId, updates: [], report: page }, stop);
       await options.reporter.run((updates, until) => report(options, { sessionId, updates }, until), stop);
     });
-    group.spawn((stop) => watchDescription(options, { description, group }, stop));
+    const periodically = (stop: AbortSignal): Promise<void> => options.clock.sleep(DESCRIBE_EVERY_MS, stop);
+    const changed = networks?.follower.descriptionChanged;
+    for (const wait of changed === undefined ? [periodically] : [periodically, changed.wait.bind(changed)])
+      group.spawn((stop) => watchDescription(options, { description, group, wait }, stop));
     group.spawn((stop) => watchDisk(options, { description, group }, stop));
     // The network stream is set up by now, so tasks can be withdrawn.
     if (description.shuttingDown) options.shutdown.answered(first.value);
@@ -329,12 +335,17 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
 
 async function watchDescription(
   options: SessionOptions,
-  registered: { readonly description: NodeDescription; readonly group: Group },
+  registered: {
+    readonly description: NodeDescription;
+    readonly group: Group;
+    /** Resolves when the description should be compared. */
+    readonly wait: (signal: AbortSignal) => Promise<void>;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   const before = encoded(registered.description);
   for (;;) {
-    await options.clock.sleep(DESCRIBE_EVERY_MS, signal);
+    await registered.wait(signal);
     if (encoded(await describe(options)) === before) continue;
     registered.group.stop();
     return;

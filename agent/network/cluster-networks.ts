@@ -11,7 +11,7 @@ import {
 } from "./component.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
@@ -20,6 +20,7 @@ import type { DataPath } from "../../proto/gen/objects.ts";
 import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
+import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network/driver.ts";
 import type { AttachmentClient } from "../../proto/model/network/attachment-client.ts";
 import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
@@ -30,15 +31,19 @@ import type { DefaultBridge } from "./bridge/default-bridge.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
 import { NetworkComponents } from "./components.ts";
+import { repairPeriodically } from "./repair-timer.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
+import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 
 export interface ClusterNetworksOptions {
   /** `<state>/network`. */
   readonly dir: string;
   readonly bridge: DefaultBridge;
+  /** If absent, the node reports no support for encrypted networks. */
+  readonly tunnel?: WireguardTunnel;
   /** Creates the components once the table has this node's data path and ingress addresses. */
   readonly components: (self: NodeEntry) => readonly NetworkComponent[];
   /** Called after the components have applied a table from the leader. */
@@ -53,8 +58,6 @@ export interface ClusterListener {
   onLeave(signal: AbortSignal): Promise<void>;
 }
 
-/** Interval between comparisons of the kernel with the table. */
-const REPAIR_MS = 10_000;
 /** How long a container waits for its networks to appear in the table. */
 const TABLE_MS_MAX = 10_000;
 /**
@@ -106,7 +109,7 @@ export class ClusterNetworks {
 
   async start(signal: AbortSignal): Promise<void> {
     await this.#options.bridge.start(signal);
-    this.#repairLater();
+    this.#stopRepairs = repairPeriodically(this.#options, (until) => this.#repair(until));
     const { bridge, clock } = this.#options;
     const stopping = new AbortController();
     const stop = watchRules({
@@ -138,6 +141,17 @@ export class ClusterNetworks {
   /** Describes this node's data path and the subnets that networks must not overlap. Undefined outside a cluster. */
   dataPath(): Promise<DataPath | undefined> {
     return this.#survey.dataPath();
+  }
+
+  /** Undefined outside a cluster. */
+  async tunnelSupport(): Promise<TunnelSupport | undefined> {
+    const { advertised, dataPathAddr } = this.#address;
+    if (this.#nodeId === undefined) return undefined;
+    return this.#options.tunnel?.support(dataPathAddr === "" ? advertised : dataPathAddr);
+  }
+
+  get descriptionChanged(): Notifier | undefined {
+    return this.#options.tunnel?.changed;
   }
 
   pathReport(): PathReport | undefined {
@@ -213,7 +227,8 @@ export class ClusterNetworks {
   async attach(request: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     const { containerId, network, pid } = request;
     if (!(await this.#enter(request, signal))) return;
-    await this.#admit(signal);
+    const ids = network.networks.map(({ networkId }) => networkId);
+    await this.#admit(ids, signal);
     const { bridge } = this.#options;
     const isBridged = this.#isBridged(network);
     if (network.networks.length === 0 || this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation !== true) {
@@ -273,6 +288,7 @@ export class ClusterNetworks {
     this.#stopWatch();
     this.#survey.stop();
     await this.#turn.run(() => this.#components.stop(options, signal), signal);
+    await this.#options.tunnel?.stop(options, signal);
     if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
@@ -328,7 +344,7 @@ export class ClusterNetworks {
     const ids = wiring.attachments.map(({ network }) => network.id);
     if (ids.length > 0) {
       await this.#untilKnown(ids, signal);
-      await this.#admit(signal);
+      await this.#admit(ids, signal);
     }
     await this.detach(wiring.containerId, signal);
     if (ids.length > 0) await this.resumeStandalone(wiring, signal);
@@ -375,8 +391,8 @@ export class ClusterNetworks {
     return namespace === "own";
   }
 
-  #admit(signal: AbortSignal): Promise<void> {
-    return this.#turn.run(() => this.#components.admit(signal), signal);
+  #admit(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
+    return this.#turn.run(() => this.#components.admit(networkIds, signal), signal);
   }
 
   #note(containerId: string, { networks, ports }: NetworkRequest): void {
@@ -456,24 +472,6 @@ export class ClusterNetworks {
     } finally {
       this.#newer.delete(notice);
     }
-  }
-
-  #repairLater(): void {
-    const ended = new AbortController();
-    const cancel = this.#options.clock.after(REPAIR_MS, () => {
-      this.#repair(ended.signal)
-        .catch((error: unknown) => {
-          if (ended.signal.aborted) return;
-          this.#options.logger.warn("failed to check cluster networks", { error: errorText(error) });
-        })
-        .finally(() => {
-          if (!ended.signal.aborted) this.#repairLater();
-        });
-    });
-    this.#stopRepairs = () => {
-      cancel();
-      ended.abort(new SwarmError("Cancelled", "node networking is stopping"));
-    };
   }
 
   /** Takes the lock once per component, so that table changes can be applied in between. */

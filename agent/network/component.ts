@@ -85,8 +85,8 @@ export interface NetworkComponent {
   readonly name: string;
   /** Adopts the previous daemon's kernel state and creates what is missing. */
   start(table: NetworkTable, signal: AbortSignal): Promise<void>;
-  /** Throws if no new container may be connected to any network now. Running containers are not affected. */
-  admit?(table: NetworkTable, signal: AbortSignal): Promise<void>;
+  /** Throws if a new container with these networks may not be connected now. Running containers are not affected. */
+  admit?(table: NetworkTable, signal: AbortSignal, networkIds: readonly string[]): Promise<void>;
   /** Attaches a container, or repairs its attachments. A restarted daemon calls this for running containers. */
   attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void>;
   /** Called if the container joined the default bridge after `attach`, which replaced its default routes. */

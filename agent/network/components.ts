@@ -32,8 +32,8 @@ export class NetworkComponents {
     return this.#self;
   }
 
-  async admit(signal: AbortSignal): Promise<void> {
-    for (const part of this.#parts) await part.admit?.(this.#options.table(), signal);
+  async admit(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const part of this.#parts) await part.admit?.(this.#options.table(), signal, networkIds);
   }
 
   async attach(wiring: NetworkSandbox, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 // Ethtool netlink messages for the offload features of an interface. The generic netlink family ID is dynamic and must
 // be looked up first. Pure. netlink.ts sends them.
 
+import { HEADER_BYTES, lookUpFamily } from "./generic-netlink.ts";
 import {
   FLAGS,
   type NetlinkMessage,
@@ -10,7 +11,6 @@ import {
   text,
 } from "./netlink-bytes.ts";
 
-const CONTROL = { TYPE: 0x10, GET_FAMILY: 3, FAMILY_ID: 1, FAMILY_NAME: 2 } as const;
 const GET_FEATURES = 11;
 const SET_FEATURES = 12;
 const FEATURES = { HEADER: 1, WANTED: 3, ACTIVE: 4 } as const;
@@ -18,23 +18,11 @@ const HEADER_DEVICE_INDEX = 1;
 const BITSET_BITS = 3;
 const BITSET_BIT = 1;
 const BIT_NAME = 2;
-/** The generic netlink header: command, version and a reserved field. */
-const HEADER_BYTES = 4;
+
+export { familyOf } from "./generic-netlink.ts";
 
 export function getFamily(): NetlinkMessage {
-  return {
-    type: CONTROL.TYPE,
-    flags: FLAGS.ACK,
-    header: Buffer.from([CONTROL.GET_FAMILY, 1, 0, 0]),
-    attributes: [[CONTROL.FAMILY_NAME, "ethtool"]],
-  };
-}
-
-/** Returns undefined if the kernel has no ethtool netlink. */
-export function familyOf(messages: readonly ReceivedMessage[]): number | undefined {
-  const answer = messages.find(({ type }) => type === CONTROL.TYPE);
-  if (answer === undefined) return undefined;
-  return decodeAttributes(answer.payload.subarray(HEADER_BYTES)).get(CONTROL.FAMILY_ID)?.readUInt16LE(0);
+  return lookUpFamily("ethtool");
 }
 
 /** `index` is the interface index. */

@@ -1,5 +1,5 @@
-// rtnetlink messages that create the links of overlays: VXLAN devices, macvlan interfaces and unbridged veth pairs.
-// Pure. netlink.ts sends them.
+// rtnetlink messages that create the links of overlays: VXLAN and WireGuard devices, macvlan interfaces and unbridged
+// veth pairs. Pure. netlink.ts sends them.
 
 import {
   type Attribute,
@@ -63,6 +63,16 @@ export function setVxlanLocal(options: { readonly index: number; readonly local:
 
 function localAttribute(local: string): Attribute {
   return [local.includes(":") ? VXLAN.LOCAL6 : VXLAN.LOCAL, ipBytes(local)];
+}
+
+/** The UDP socket stays in the namespace where the device is created, even if the device moves. */
+export function makeWireguard({ mtu, name }: { readonly name: string; readonly mtu: number }): NetlinkMessage {
+  const attributes: readonly Attribute[] = [
+    [IFLA.IFNAME, name],
+    [IFLA.MTU, mtu],
+    [IFLA.LINKINFO, [[LINKINFO.KIND, Buffer.from("wireguard")]]],
+  ];
+  return { type: RTM_NEWLINK, flags: MAKE, header: Buffer.alloc(LINK_HEADER_BYTES), attributes };
 }
 
 export interface VethEnd {

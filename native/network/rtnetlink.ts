@@ -107,6 +107,15 @@ export function setUp(index: number): NetlinkMessage {
   return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ index, up: true }), attributes: [] };
 }
 
+export function setUpByName(name: string): NetlinkMessage {
+  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ up: true }), attributes: [[IFLA.IFNAME, name]] };
+}
+
+/** The link must be down. */
+export function renameLink({ index, name }: { readonly index: number; readonly name: string }): NetlinkMessage {
+  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ index }), attributes: [[IFLA.IFNAME, name]] };
+}
+
 /** Attaches a link to a bridge and brings it up. */
 export function setMaster(options: { readonly index: number; readonly master: number }): NetlinkMessage {
   return {

@@ -4,7 +4,14 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { findHaproxy, locateHaproxy } from "../../../native/index.ts";
+import {
+  findHaproxy,
+  locateHaproxy,
+  signalProcess,
+  signalSupervisor,
+  startSupervisor,
+  supervisorPid,
+} from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -13,7 +20,6 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { MASTER_SOCKET, type Processes, WORKER_SOCKET, parseProcesses, sendCommand } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
-import { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from "./supervisor.ts";
 import { type HaproxyProcess, JAIL } from "../types.ts";
 
 /** The workers' user and group. Neither Debian nor systemd assigns this ID, and it fits a 16-bit user namespace. */

@@ -4,18 +4,19 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { defaultSupervisorPath, lockFile } from "../../../native/index.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { defaultSupervisorPath } from "./binaries.ts";
+import { lockFile } from "./file-lock.ts";
 
 const PID_FILE = "supervisor.pid";
 const START_MS_MAX = 20_000;
 const SIGNALS = { retry: "SIGHUP", stop: "SIGTERM", kill: "SIGINT" } as const;
 
 export async function startSupervisor(directory: string, command: readonly string[]): Promise<void> {
-  // The daemon's environment may hold credentials, and systemd's variables are not meant for HAProxy.
+  // The daemon's environment may hold credentials, and systemd's variables are not meant for the program.
   const options = { cwd: directory, env: { PATH: "/usr/bin:/bin" }, timeout: START_MS_MAX };
   await promisify(execFile)(defaultSupervisorPath(), command, options).catch((error: unknown) => {
-    throw new SwarmError("Internal", `cannot start HAProxy's supervisor: ${errorText(error).trim()}`, { cause: error });
+    throw new SwarmError("Internal", `cannot start tsswarm-supervisor: ${errorText(error).trim()}`, { cause: error });
   });
 }
 

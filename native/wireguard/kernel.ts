@@ -1,0 +1,43 @@
+// A device of the kernel's WireGuard.
+
+import { isSwarmError } from "../../proto/base/errors.ts";
+import { familyOf, lookUpFamily } from "../network/generic-netlink.ts";
+import type { NetworkWorker } from "../network/network.ts";
+import { makeWireguard } from "../network/rtnetlink-links.ts";
+import { setUpByName } from "../network/rtnetlink.ts";
+import { FAMILY_NAME, deviceOf, getDevice, setDevice } from "./netlink.ts";
+import type { Wireguard, WireguardLink } from "./types.ts";
+
+/** Returns undefined if the kernel has no WireGuard. */
+export async function kernelWireguard(worker: NetworkWorker, link: WireguardLink): Promise<Wireguard | undefined> {
+  const { name, path } = link;
+  const family = await findFamily(worker);
+  if (family === undefined) return undefined;
+  return {
+    implementation: "kernel",
+    kind: "wireguard",
+    create: async (mtu) => {
+      await worker.run([
+        { protocol: "route", into: path, messages: [makeWireguard({ name, mtu })] },
+        { protocol: "route", path, messages: [setUpByName(name)] },
+      ]);
+    },
+    configure: async (change) => {
+      await worker.run([{ protocol: "generic", path, messages: setDevice({ family, name }, change) }]);
+    },
+    read: async () => {
+      const [reply = []] = await worker.run([{ protocol: "generic", path, messages: [getDevice({ family, name })] }]);
+      return deviceOf(reply);
+    },
+  };
+}
+
+async function findFamily(worker: NetworkWorker): Promise<number | undefined> {
+  try {
+    const [reply = []] = await worker.run([{ protocol: "generic", messages: [lookUpFamily(FAMILY_NAME)] }]);
+    return familyOf(reply);
+  } catch (error) {
+    if (isSwarmError(error) && error.details["errno"] === "ENOENT") return undefined;
+    throw error;
+  }
+}
