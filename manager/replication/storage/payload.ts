@@ -92,6 +92,7 @@ export function decodeBatch(payload: Uint8Array): Batch | undefined {
   if (flag > 1 || term === undefined || vote === undefined || commit === undefined || firstIndex === undefined)
     return undefined;
   const count = bytes.readUInt32BE(1 + HARD_BYTES + 8);
+  if (!Number.isSafeInteger(firstIndex + count)) return undefined;
   const entries = decodeEntries(bytes.subarray(BATCH_FIXED_BYTES), { count, firstIndex });
   return entries === undefined ? undefined : { hard: flag === 0 ? null : { term, vote, commit }, entries };
 }

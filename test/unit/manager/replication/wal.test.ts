@@ -58,6 +58,11 @@ test("headers, batches and positions round-trip, and random bytes decode as none
   );
 });
 
+test("rejects a batch whose indexes run past the largest safe integer", () => {
+  const entry: Entry = { index: Number.MAX_SAFE_INTEGER, term: 1, type: 0, data: new Uint8Array() };
+  assert.equal(decodeBatch(encodeBatch({ hard: null, entries: [entry, entry] })), undefined);
+});
+
 test("a bit flip or truncation never yields a different valid record", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.boolean(), (payload, where, isCut) => {
