@@ -42,6 +42,7 @@ const PACKAGES = {
   build: BUILD,
   cross: [...BUILD, ...CROSS],
   unit: [...BUILD, "git", "xz-utils"],
+  fuzz: [...BUILD, "clang", "libclang-rt-dev"],
   run: RUN,
   test: TEST,
   cluster: [...TEST, "python3-docker", "musl-tools", ...BROWSER, ...POSTGRES_LIBRARIES],
@@ -76,7 +77,7 @@ const PACKAGES = {
 };
 
 /** Profiles that run no containers, so they need neither root nor kernel features. */
-const ROOTLESS = ["check", "build", "cross", "unit"];
+const ROOTLESS = ["check", "build", "cross", "unit", "fuzz"];
 
 const erlang = (name) => `erlang-${name}`;
 

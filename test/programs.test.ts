@@ -56,6 +56,7 @@ test("runners reject arguments that select nothing to run", async () => {
     ["test/mutants/run.ts", "abc"],
     ["test/mutants/simulated.ts", "abc"],
     ["test/bench/main.ts", "abc"],
+    ["test/fuzz/main.ts", "abc"],
     ["test/run.ts", "abc"],
   ];
   await Promise.all(
