@@ -37,6 +37,7 @@ export { VolumeReporter } from "./volume/reporter.ts";
 export type { VolumeJobs } from "./volume/jobs/jobs.ts";
 export { LocalVolumes } from "./volume/local.ts";
 export { DirectNetworks } from "./network/direct/direct.ts";
+export type { NatTraversal } from "./network/nat/traversal.ts";
 export { Macvlans } from "./network/device/macvlan.ts";
 export { Mesh } from "./network/mesh/mesh.ts";
 export { DefaultBridge } from "./network/bridge/default-bridge.ts";

@@ -62,6 +62,7 @@ import { Mesh } from "./network/mesh/mesh.ts";
 import { ClusterDns } from "./network/dns/cluster-dns.ts";
 import { DnsHandover } from "./network/dns/handover.ts";
 import { ClusterNetworks } from "./network/cluster-networks.ts";
+import type { NatTraversal } from "./network/nat/traversal.ts";
 import { Overlay } from "./network/overlay/overlay.ts";
 import { SourceAddress } from "./network/path/source-address.ts";
 import { WireguardTunnel } from "./network/tunnel/tunnel.ts";
@@ -140,6 +141,8 @@ export interface AgentComponents {
   readonly volumeJobs: VolumeJobs;
   /** This node's part of the cluster's networks. */
   readonly clusterNetworks: ClusterNetworks;
+  /** Reaches nodes across NAT, through the tunnel. */
+  readonly nat: NatTraversal;
   /** Serves routes while this node is a router. */
   readonly router: RouterLink;
   /** Networks that exist on this node only, and the attachments of standalone containers. */
@@ -423,6 +426,7 @@ export async function openAgentComponents(
     volumes,
     volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
+    nat: tunnel.nat,
     clusterNetworks,
     router,
     localNetworks,

@@ -41,6 +41,8 @@ export interface PeerOrigins {
   origins(digest: string, signal: AbortSignal): Promise<readonly Origin[]>;
   /** Why `origins` found none, such as "only m1 has it, and m1 is down". Empty if unknown. */
   whyNoSource(digest: string): string;
+  /** Why a node that has the image may be unreachable, with the fix. */
+  natAdvice?(digest: string): string | undefined;
 }
 
 export interface ImageProviderOptions {
@@ -199,19 +201,22 @@ export class ImageProvider {
     const named = pull.root ?? (reference.digest === undefined ? await registry.resolve(signal) : undefined);
     const digest = named?.digest ?? reference.digest ?? "";
     const end = peers.begin(digest);
+    let hasSource = false;
     try {
       const resolve = async (until: AbortSignal): Promise<Descriptor> => named ?? registry.resolve(until);
       const source = await firstSource(
         { clock, digest, isLocal, registry, resolve, peers: (until) => peers.origins(digest, until) },
         signal,
       );
+      hasSource = true;
       const progress = new PullProgress();
       for await (const line of images.pull({ reference, ...source }, signal)) onProgress(progress.add(line));
     } catch (error) {
       const reason = peers.whyNoSource(digest);
-      if (reason === "" || !isSwarmError(error)) throw error;
+      const advice = reason === "" ? (hasSource ? undefined : peers.natAdvice?.(digest)) : `${reason}. Start that node`;
+      if (advice === undefined || !isSwarmError(error)) throw error;
       const name = familiarRepository(reference);
-      const text = `image ${name} is unavailable: ${reason}. Start that node, or load the image on another one (pulling it failed: ${error.message})`;
+      const text = `image ${name} is unavailable: ${advice}, or load the image on another one (pulling it failed: ${error.message})`;
       throw new SwarmError(error.code, text, { cause: error, details: error.details });
     } finally {
       end();

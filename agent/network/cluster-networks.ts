@@ -145,9 +145,7 @@ export class ClusterNetworks {
 
   /** Undefined outside a cluster. */
   async tunnelSupport(): Promise<TunnelSupport | undefined> {
-    const { advertised, dataPathAddr } = this.#address;
-    if (this.#nodeId === undefined) return undefined;
-    return this.#options.tunnel?.support(dataPathAddr === "" ? advertised : dataPathAddr);
+    return this.#nodeId === undefined ? undefined : this.#options.tunnel?.support(this.#address);
   }
 
   get descriptionChanged(): Notifier | undefined {

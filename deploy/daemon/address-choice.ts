@@ -27,9 +27,13 @@ const LOCAL_INTERFACE =
   /^(tsnet[0-9a-f]+|docker_gwbridge|br-[0-9a-f]{12}|(docker|podman|cni-podman|cni|virbr|lxcbr|lxdbr|incusbr)\d+)$/;
 const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(toIpRange);
 
+export function withoutLocalBridges(addresses: readonly HostAddress[]): readonly HostAddress[] {
+  return addresses.filter(({ interfaceName }) => !LOCAL_INTERFACE.test(interfaceName));
+}
+
 /** Returns the addresses to choose from, all of one family. IPv4 is preferred, and local bridges are a last resort. */
 export function candidatesOf(addresses: readonly HostAddress[]): readonly HostAddress[] {
-  const external = addresses.filter(({ interfaceName }) => !LOCAL_INTERFACE.test(interfaceName));
+  const external = withoutLocalBridges(addresses);
   const usable = external.length > 0 ? external : addresses;
   const v4 = usable.filter(({ address }) => !isIPv6(address));
   return v4.length > 0 ? v4 : usable;

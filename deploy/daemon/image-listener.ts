@@ -1,14 +1,15 @@
 // Serves images and volumes to other nodes while this node is in a cluster. Peers learn the port from the leader, so the
 // next one will do unless --image-port is set. While no port is free, the rest of the node works and the listener retries.
+// Across NAT, the same calls take the tunnel.
 
-import type { ImagePeers, NodeIdentity, VolumeJobs } from "../../agent/index.ts";
+import type { ImagePeers, NatTraversal, NodeIdentity, VolumeJobs } from "../../agent/index.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { BlobsService } from "../../proto/gen/blobs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../proto/rpc/client.ts";
-import { tlsChannel } from "../../proto/rpc/channel.ts";
+import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
 import { RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
@@ -20,6 +21,7 @@ import { releaseDefaultImagePort } from "./image-port.ts";
 export interface ImageListenerOptions extends DaemonContext {
   readonly identity: NodeIdentity;
   readonly peers: ImagePeers;
+  readonly nat: NatTraversal;
   readonly volumeJobs: Pick<VolumeJobs, "handlers" | "join">;
   /** The host:port of the cluster listener. Images are served on the same host. */
   readonly listenAddr: string;
@@ -35,16 +37,32 @@ const PIPE = { "grpc-node.flow_control_window": 2_097_152, "grpc.keepalive_timeo
 
 /** Starts image transfers between nodes, and returns a function that stops them. */
 export async function openImageListener(options: ImageListenerOptions): Promise<() => Promise<void>> {
-  const { clock, identity, listenAddr, logger, options: flags, peers, volumeJobs } = options;
+  const { clock, identity, listenAddr, logger, nat, options: flags, peers, volumeJobs } = options;
   const { imagePort: port } = flags;
-  const leaveImages = peers.join(({ addr, nodeId }) => {
-    const { credentials: own, options: named } = peerCredentials(identity.tls, nodeId);
-    const channel = tlsChannel(addr, { credentials: own, options: { ...named, ...BULK } });
-    return { client: createClient(BlobsService, channel), close: () => channel.close() };
-  });
-  const leaveJobs = volumeJobs.join(identity.info.nodeId, ({ addr, nodeId }) => {
-    const { credentials: own, options: named } = peerCredentials(identity.tls, nodeId);
-    const channel = tlsChannel(addr, { credentials: own, options: { ...named, ...PIPE } });
+  const dial = (
+    peer: { readonly addr: string; readonly nodeId: string },
+    tuning: typeof BULK | typeof PIPE,
+  ): RpcChannel => {
+    const { credentials: own, options: named } = peerCredentials(identity.tls, peer.nodeId);
+    const security = { credentials: own, options: { ...named, ...tuning } };
+    const tunnel = nat.dial(peer.nodeId);
+    if (tunnel === undefined) return tlsChannel(peer.addr, security);
+    const channel = tlsChannel(`unix:${tunnel.socket}`, security);
+    const close = (): void => {
+      channel.close();
+      tunnel.close();
+    };
+    return { client: channel.client, peer: `${peer.addr} through the tunnel`, close };
+  };
+  const leaveImages = peers.join(
+    (peer) => {
+      const channel = dial(peer, BULK);
+      return { client: createClient(BlobsService, channel), close: () => channel.close() };
+    },
+    (nodeId, ms) => nat.ping(nodeId, ms),
+  );
+  const leaveJobs = volumeJobs.join(identity.info.nodeId, (peer) => {
+    const channel = dial(peer, PIPE);
     return { client: createClient(VOLUME_PIPE, channel), close: () => channel.close() };
   });
   const leave = (): Promise<void> => {
@@ -61,6 +79,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
   server.add(VOLUME_PIPE, volumeJobs.handlers, { pipe: ["worker", "manager"] });
   const forget = identity.onChange(() => credentials.reload());
+  const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials));
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.
   const ports = flags.isImagePortSet || port === DEFAULTS.imagePortBesideDocker ? [port] : [port, port + 1];
@@ -92,6 +111,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     retries.stop();
     await retried;
     await leave();
+    leaveTunnel();
     forget();
     peers.tracker.gate = { port: 0, problem: "" };
     await server.close(CLOSE_GRACE_MS);

@@ -134,6 +134,7 @@ export function managerOptions(
     stateDir: options.options.stateDir,
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
+    pingTunnel: (nodeId, ms) => options.components.nat.ping(nodeId, ms),
     postWebhook: webhookPoster(clock, environment),
     acmeHttp: acmeRequester(clock, environment),
     redis: options.components.redis,

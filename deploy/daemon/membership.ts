@@ -31,6 +31,7 @@ import { type ClientSecurity, clientCredentials } from "../../proto/rpc/tls.ts";
 import { localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 import { openImageListener } from "./image-listener.ts";
+import { hostAddrs } from "./own-addresses.ts";
 import type { DaemonContext } from "./components.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
 import type { RemoteApi } from "./remote/api.ts";
@@ -127,7 +128,8 @@ export class Membership {
       const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
       const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
       const { nodeId } = options.identity.info;
-      await options.components.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
+      const self = { nodeId, advertised: host, dataPathAddr, listenAddr, hostAddrs };
+      await options.components.clusterNetworks.join(self, signal);
     } catch (error) {
       await options.part?.close();
       throw error;
@@ -135,8 +137,8 @@ export class Membership {
     const membership = new Membership(options);
     const { identity, components } = options;
     const { listenAddr } = options.addresses;
-    const { peers, volumeJobs } = components;
-    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, peers, volumeJobs });
+    const { nat, peers, volumeJobs } = components;
+    membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, nat, peers, volumeJobs });
     membership.#run();
     return membership;
   }

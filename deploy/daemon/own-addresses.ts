@@ -2,7 +2,7 @@
 
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { type AddressChoice, candidatesOf, chooseAmong } from "./address-choice.ts";
+import { type AddressChoice, candidatesOf, chooseAmong, withoutLocalBridges } from "./address-choice.ts";
 import { chooseAdvertiseAddr, chooseDataPathAddr, joinHostPort, splitHostPort } from "./addresses.ts";
 import { type NodeAddresses, readAddresses, writeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
@@ -77,6 +77,13 @@ export async function currentAddresses(
   logger.warn("this host's address has changed", { before: known.advertiseAddr, now: advertiseAddr });
   await writeAddresses(dir, followed.addresses);
   return followed.addresses;
+}
+
+/** Returns the addresses that connections to other hosts may come from, sorted. */
+export function hostAddrs(): readonly string[] {
+  return withoutLocalBridges(hostNetworks())
+    .map(({ address }) => address)
+    .sort();
 }
 
 function hostNetworks(): readonly HostNetwork[] {

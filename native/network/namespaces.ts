@@ -4,7 +4,7 @@
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { check, libc } from "../ffi.ts";
-import type { NamespaceAction } from "./network.ts";
+import type { NamespaceAction, NamespaceSelector } from "./network.ts";
 
 const CLONE_NEWNET = 0x40000000;
 const MS_BIND = 4096;
@@ -20,12 +20,6 @@ const umount = libc<(path: string, flags: number) => number>("int umount2(const 
 const statfs = libc<(path: string, into: Buffer) => number>("int statfs(const char *path, void *into)");
 
 const home = openSync("/proc/thread-self/ns/net", "r");
-
-/** Selects a namespace by a process in it or by its pinned path. With neither, it is the daemon's own. */
-export interface NamespaceSelector {
-  readonly pid?: number;
-  readonly path?: string;
-}
 
 export function inNamespace<T>({ pid, path }: NamespaceSelector, act: () => T): T {
   if (pid === undefined && path === undefined) return act();

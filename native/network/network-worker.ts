@@ -10,7 +10,7 @@ import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG, NetlinkSocket } from "./netlink.ts";
 import type { NetworkReply, NetworkJob, NetworkRequest } from "./network.ts";
 import { listenMessages } from "./packet-queue.ts";
-import { holdPort, openClientSocket, openProbeSocket, openSockets } from "./sockets.ts";
+import { holdPort, openClientSocket, openListener, openProbeSocket, openSockets } from "./sockets.ts";
 
 const LINK_NAMESPACE_FD = 28;
 const PROTOCOLS: Readonly<Record<NetworkJob["protocol"], number>> = {
@@ -81,6 +81,8 @@ function answerOf(request: Exclude<NetworkRequest, { readonly kind: "stop" }>): 
       return { kind: "openedProbe", id, socket: inNamespace(request, () => openProbeSocket(request.socket)) };
     case "openCall":
       return { kind: "held", id, fd: inNamespace(request, () => openClientSocket(request.socket)) };
+    case "openListener":
+      return { kind: "held", id, fd: inNamespace(request, () => openListener(request.port)) };
     case "openQueue":
       return { kind: "held", id, fd: openQueue(request) };
     case "hold":

@@ -26,6 +26,12 @@ export interface NetworkJob {
   readonly into?: string;
 }
 
+/** Selects a namespace by a process in it or by its pinned path. With neither, it is the daemon's own. */
+export interface NamespaceSelector {
+  readonly pid?: number;
+  readonly path?: string;
+}
+
 /** A namespace operation that does not use netlink. */
 export type NamespaceAction =
   /** Creates a network namespace pinned at `path`, unless one exists. */
@@ -45,7 +51,8 @@ export type NetworkRequest =
   | { readonly kind: "act"; readonly id: number; readonly act: NamespaceAction }
   | { readonly kind: "open"; readonly id: number; readonly pid: number; readonly socket: SocketsRequest }
   | { readonly kind: "openProbe"; readonly id: number; readonly path?: string; readonly socket: ProbeSocketRequest }
-  | { readonly kind: "openCall"; readonly id: number; readonly pid: number; readonly socket: ClientSocketRequest }
+  | ({ readonly kind: "openCall"; readonly id: number; readonly socket: ClientSocketRequest } & NamespaceSelector)
+  | { readonly kind: "openListener"; readonly id: number; readonly path: string; readonly port: number }
   | { readonly kind: "openQueue"; readonly id: number; readonly pid: number; readonly queue: number }
   | { readonly kind: "hold"; readonly id: number; readonly port: HeldPort }
   | { readonly kind: "stop" };
@@ -104,9 +111,16 @@ export class NetworkWorker {
     return answer.socket;
   }
 
-  /** Opens a client socket in a process's network namespace. The caller must close the file descriptor. */
-  async openCall({ pid, ...socket }: ClientSocketRequest & { readonly pid: number }): Promise<number> {
-    const answer = await this.#request((id) => ({ kind: "openCall", id, pid, socket }));
+  /** Opens a client socket in a network namespace. The caller must close the file descriptor. */
+  async openCall({ family, protocol, ...namespace }: ClientSocketRequest & NamespaceSelector): Promise<number> {
+    const answer = await this.#request((id) => ({ kind: "openCall", id, ...namespace, socket: { family, protocol } }));
+    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
+    return answer.fd;
+  }
+
+  /** Listens on a TCP port in the network namespace pinned at `path`. The caller must close the file descriptor. */
+  async openListener({ path, port }: { readonly path: string; readonly port: number }): Promise<number> {
+    const answer = await this.#request((id) => ({ kind: "openListener", id, path, port }));
     assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
   }

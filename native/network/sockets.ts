@@ -31,7 +31,8 @@ export interface ProbeSocket {
 
 /** Requests a client socket. */
 export interface ClientSocketRequest {
-  readonly protocol: "udp" | "tcp";
+  /** "icmp" is an IPv4 ping socket, which net.ipv4.ping_group_range must allow. */
+  readonly protocol: "udp" | "tcp" | "icmp";
   readonly family: "v4" | "v6";
 }
 
@@ -45,6 +46,8 @@ export interface HeldPort {
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SOL_SOCKET = 1;
+const IPPROTO_ICMP = 1;
+const SO_REUSEADDR = 2;
 const SO_LINGER = 13;
 const SO_BINDTODEVICE = 25;
 /** Per family: the socket option level, the IP_MTU_DISCOVER number, and the size and address offset of its sockaddr. */
@@ -121,8 +124,19 @@ export function openProbeSocket({ address, device, port = 0 }: ProbeSocketReques
 
 /** Opens an unbound, unconnected socket in the calling thread's network namespace. The caller must close it. */
 export function openClientSocket({ protocol, family }: ClientSocketRequest): number {
-  const type = protocol === "udp" ? DATAGRAM : STREAM;
-  return check(socket(family === "v4" ? AF_INET : AF_INET6, type | FLAGS, 0), "cannot open a socket");
+  const type = protocol === "tcp" ? STREAM : DATAGRAM;
+  const number = protocol === "icmp" ? IPPROTO_ICMP : 0;
+  return check(socket(family === "v4" ? AF_INET : AF_INET6, type | FLAGS, number), "cannot open a socket");
+}
+
+/** Listens on a TCP port of all IPv4 addresses in the calling thread's network namespace. The caller must close it. */
+export function openListener(port: number): number {
+  const prepare = (fd: number): void => {
+    const on = Buffer.alloc(4);
+    on.writeInt32LE(1);
+    check(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, on, on.length), "cannot set SO_REUSEADDR on a socket");
+  };
+  return open(STREAM, "0.0.0.0", { port, prepare }).fd;
 }
 
 /**

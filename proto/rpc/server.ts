@@ -128,6 +128,25 @@ export class RpcServer {
     return this.#bind({ host, port: Number(port) }, { name: addr, credentials, route });
   }
 
+  /** Takes over a listening socket. The returned function closes it and its connections. */
+  async listenTlsOn(fd: number, credentials: ServerCredentials): Promise<() => void> {
+    const injector = this.#server.createConnectionInjector(credentials);
+    const listener = new Listener((socket) => injector.injectConnection(socket));
+    this.#listeners.push(listener);
+    const close = (): void => {
+      if (!this.#listeners.includes(listener)) return;
+      this.#listeners.splice(this.#listeners.indexOf(listener), 1);
+      listener.stop();
+      listener.cut();
+      injector.destroy();
+    };
+    await listener.listen({ fd }).catch((error: unknown) => {
+      close();
+      throw error;
+    });
+    return close;
+  }
+
   /** Marks the connection from "address:port" as authenticated. */
   proven(peer: string): void {
     for (const listener of this.#listeners) listener.proven(peer);

@@ -14,8 +14,8 @@ export interface PeerOriginOptions extends BlobReaderOptions {
   readonly sources: readonly ImageSource[];
   /** Queries the leader again, excluding these nodes. */
   readonly find: (failed: readonly string[], signal: AbortSignal) => Promise<readonly ImageSource[]>;
-  /** Whether host:port responds. */
-  readonly probe: (addr: string) => Promise<boolean>;
+  /** Whether the node at host:port responds. */
+  readonly probe: (addr: string, nodeId: string) => Promise<boolean>;
   /** Called when none of several nodes responded, which suggests a firewall. */
   readonly onUnreachable: () => void;
 }
@@ -125,13 +125,16 @@ export class PeerOrigin implements Origin {
     }
     const code = why === undefined || isSwarmError(why, "NotFound") ? "NotFound" : "Unavailable";
     const reason = why === undefined ? "" : `: ${errorText(why)}`;
-    throw new SwarmError(code, `no other node can provide ${digest}${reason}`, { cause: why });
+    const { natAdvice = "" } =
+      this.#options.sources.find((each) => each.natAdvice !== undefined && !this.#there.has(each.nodeId)) ?? {};
+    const advice = code === "NotFound" || natAdvice === "" ? "" : `; ${natAdvice}`;
+    throw new SwarmError(code, `no other node can provide ${digest}${reason}${advice}`, { cause: why });
   }
 
   /** After a timeout, probes all nodes concurrently to tell busy ones from unreachable ones. */
   async #sift(): Promise<void> {
     const left = this.#sources.filter(({ nodeId }) => !this.#failed.has(nodeId));
-    const answers = await Promise.all(left.map(({ addr }) => this.#options.probe(addr)));
+    const answers = await Promise.all(left.map(({ addr, nodeId }) => this.#options.probe(addr, nodeId)));
     left.forEach(({ nodeId }, at) => (answers[at] === true ? this.#there : this.#failed).add(nodeId));
     this.#isAlone = left.length > 1 && !answers.includes(true);
     if (this.#isAlone) this.#options.onUnreachable();

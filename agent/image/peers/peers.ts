@@ -24,6 +24,9 @@ export interface ImagePeersOptions extends Pick<TrackerClientOptions, "inventory
   readonly logger: Logger;
 }
 
+/** Returns whether a node behind NAT replied through the tunnel, or undefined if it is reached at its own address. */
+type PingPeer = (nodeId: string, ms: number) => Promise<boolean> | undefined;
+
 export class ImagePeers {
   /** The RPC handlers for other nodes. */
   readonly handlers: Handlers<BlobsService>;
@@ -31,6 +34,7 @@ export class ImagePeers {
   readonly tracker: TrackerClient;
   readonly #options: ImagePeersOptions;
   #dial: BlobReaderOptions["dial"] | undefined;
+  #ping: PingPeer | undefined;
   /** Peers are skipped until this monotonic time. */
   #aloneUntilMs = -Infinity;
 
@@ -47,8 +51,9 @@ export class ImagePeers {
   }
 
   /** Enables fetching from cluster nodes through `dial`, until the returned function is called. */
-  join(dial: BlobReaderOptions["dial"]): () => void {
+  join(dial: BlobReaderOptions["dial"], ping?: PingPeer): () => void {
     this.#dial = dial;
+    this.#ping = ping;
     return () => {
       if (this.#dial === dial) this.#dial = undefined;
     };
@@ -64,6 +69,10 @@ export class ImagePeers {
   /** Returns why no other node can send an image that is being fetched, or "" if that is unknown. */
   whyNoSource(image: string): string {
     return this.tracker.whyNoSource(image);
+  }
+
+  natAdvice(image: string): string | undefined {
+    return this.tracker.natAdvice(image);
   }
 
   /**
@@ -92,7 +101,9 @@ export class ImagePeers {
               sources,
               find,
               onUnreachable,
-              probe: (addr) => probePort(addr, { clock, ms: FIRST_MESSAGE_TIMEOUT_MS }),
+              probe: (addr, nodeId) =>
+                this.#ping?.(nodeId, FIRST_MESSAGE_TIMEOUT_MS) ??
+                probePort(addr, { clock, ms: FIRST_MESSAGE_TIMEOUT_MS }),
             }),
           ];
     } catch (error) {

@@ -47,7 +47,7 @@ export class TrackerClient {
   readonly #options: TrackerClientOptions;
   readonly #changed = new Notifier();
   /** A token for each fetch in progress, by digest. */
-  readonly #fetching = new Map<string, { unavailable: string }>();
+  readonly #fetching = new Map<string, { unavailable: string; natAdvice?: string | undefined }>();
   #gate: BlobEndpoint = { port: 0, problem: "" };
   #client: Client<typeof ImageSourcesService> | undefined;
   /** The state last reported to the leader. Undefined if none was reported or it is uncertain. */
@@ -91,6 +91,11 @@ export class TrackerClient {
   /** Returns undefined if the image is not being fetched. */
   fetchOf(digest: string): object | undefined {
     return this.#fetching.get(digest);
+  }
+
+  /** Returns the leader's advice if a source of an image that is being fetched is behind NAT, without a tunnel. */
+  natAdvice(digest: string): string | undefined {
+    return this.#fetching.get(digest)?.natAdvice;
   }
 
   /** Returns the leader's reason for naming no source for an image that is being fetched, or "" if it gave none. */
@@ -142,7 +147,10 @@ export class TrackerClient {
       { signal, timeoutMs: REPLY_TIMEOUT_MS },
     );
     const fetch = this.#fetching.get(digest);
-    if (fetch !== undefined) fetch.unavailable = unavailable;
+    if (fetch !== undefined) {
+      fetch.unavailable = unavailable;
+      fetch.natAdvice ??= sources.find((source) => source.natAdvice !== undefined)?.natAdvice;
+    }
     // The leader now counts this node as fetching the image, so the end of the fetch must be reported.
     this.#reported?.set(digest, "fetching");
     this.changed();

@@ -26,6 +26,8 @@ export interface NodeAddress {
   readonly advertised: string;
   /** The address for encapsulated traffic. If empty, the advertised address is used. */
   readonly dataPathAddr: string;
+  /** Lists the addresses that the host's connections to other hosts may come from. */
+  readonly hostAddrs?: () => readonly string[];
 }
 
 export interface DataPathQuery extends NodeAddress {

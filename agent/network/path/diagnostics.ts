@@ -60,7 +60,10 @@ export class NetworkDiagnostics {
   async dataPath(): Promise<DataPath | undefined> {
     const { address, id, self, table } = this.#options.node();
     if (id === undefined) return undefined;
-    const peers = [...table.nodes.values()].filter((node) => node.id !== id).map((node) => node.dataPathAddr);
+    // A node behind NAT measures its own paths, because probes to it would end at its router.
+    const peers = [...table.nodes.values()]
+      .filter((node) => node.id !== id && node.tunnel?.behindNat !== true)
+      .map((node) => node.dataPathAddr);
     const isValid = (addr: string): boolean => parseAddress(addr) !== undefined;
     // Other nodes use the address that the leader sees, which can be translated or belong to another interface.
     const advertised = self !== undefined && isValid(self.dataPathAddr) ? self.dataPathAddr : address.advertised;

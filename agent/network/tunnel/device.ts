@@ -43,7 +43,8 @@ export interface TunnelPlan {
   /** Whether packets are forwarded between peers. */
   readonly isRelay: boolean;
   readonly key: KeyPair;
-  readonly peers: readonly TunnelPeer[];
+  /** Returns the desired peers, given those that the device has. */
+  readonly peers: (actual: readonly PeerState[]) => readonly TunnelPeer[];
 }
 
 /** Where wireguard-go's supervisor runs. `dir` is `<run>/tunnel`. */
@@ -154,7 +155,7 @@ export class TunnelDevice {
       });
     const hasNewKey = state.publicKey !== key.publicKey;
     if (hasNewKey) await wireguard.configure({ privateKey: key.privateKey }, signal);
-    const desired = devicePeers(plan.peers, state.peers);
+    const desired = devicePeers(plan.peers(state.peers), state.peers);
     const peers = peerChanges({
       desired,
       previous: this.#peers,

@@ -13,16 +13,18 @@ import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import { TunnelSupport, TunnelSupport_Implementation } from "../../../proto/gen/tunnel.ts";
 import type { NetworkComponent, NetworkTable, StopOptions, TableChanges } from "../component.ts";
 import { ChangeTracker, NO_CHANGES } from "../table/change-tracker.ts";
+import { NatTraversal } from "../nat/traversal.ts";
+import type { NodeAddress } from "../path/data-path.ts";
 import { type TunnelAccess, tunnelAddressOf, tunnelPath } from "./access.ts";
 import { TunnelDevice, type TunnelPlan } from "./device.ts";
 import { TunnelKeys } from "./keys.ts";
-import { planPeers } from "./peers.ts";
 import { rotationStep } from "./rotation.ts";
 
 /** While a node has a next key, the device is checked this often for a handshake with it. */
 const ROTATION_POLL_MS = 200;
 /** After this long without a change of the nodes, the periodic repair is enough. */
 const ROTATION_MS_MAX = 120_000;
+const OWN_ADDRS_MAX = 256;
 const IMPLEMENTATIONS = {
   kernel: TunnelSupport_Implementation.KERNEL,
   "wireguard-go": TunnelSupport_Implementation.WIREGUARD_GO,
@@ -38,6 +40,7 @@ export interface WireguardTunnelOptions {
 
 export class WireguardTunnel implements TunnelAccess {
   readonly path: string;
+  readonly nat: NatTraversal;
   /** Raised when `support` has changed. */
   readonly changed: Notifier = new Notifier();
   readonly #options: WireguardTunnelOptions;
@@ -58,18 +61,28 @@ export class WireguardTunnel implements TunnelAccess {
     this.path = tunnelPath(join(options.runDir, "netns"));
     this.#device = new TunnelDevice({ ...options, dir, path: this.path });
     this.#keys = new TunnelKeys(dir);
+    this.nat = new NatTraversal({
+      ...options,
+      dir,
+      path: this.path,
+      peers: (signal) => this.peers(signal),
+      apply: (signal) => this.#follow(signal),
+    });
   }
 
   /** Describes this node's end of the tunnel for the managers. */
-  async support(localAddr: string): Promise<TunnelSupport> {
+  async support({ advertised, dataPathAddr, hostAddrs }: NodeAddress): Promise<TunnelSupport> {
+    const localAddr = dataPathAddr === "" ? advertised : dataPathAddr;
+    const ownAddrs = [...new Set([advertised, ...(hostAddrs?.() ?? [])])].slice(0, OWN_ADDRS_MAX);
     const wireguard = await this.#device.find();
-    if (wireguard === undefined) return TunnelSupport.fromPartial({ localAddr });
-    return TunnelSupport.fromPartial({
+    if (wireguard === undefined) return { ...TunnelSupport.create(), localAddr, ownAddrs };
+    return {
       implementation: IMPLEMENTATIONS[wireguard.implementation],
       publicKey: this.#keys.current().publicKey,
       nextPublicKey: this.#keys.next()?.publicKey ?? "",
       localAddr,
-    });
+      ownAddrs,
+    };
   }
 
   address(): string | undefined {
@@ -116,6 +129,7 @@ export class WireguardTunnel implements TunnelAccess {
   stop({ isReplaced = false, remove }: StopOptions, signal: AbortSignal): Promise<void> {
     return this.#turn.run(async () => {
       this.#stopPolling();
+      this.nat.stop();
       if (!remove || isReplaced) return;
       this.#state = { kind: "off" };
       this.#own = undefined;
@@ -144,6 +158,7 @@ export class WireguardTunnel implements TunnelAccess {
       if (plan === undefined) {
         this.#state = { kind: "off" };
         await this.#device.remove(signal);
+        this.nat.stop();
         return [];
       }
       // The second attempt has a new device.
@@ -178,6 +193,7 @@ export class WireguardTunnel implements TunnelAccess {
         },
       );
     this.#state = { kind: "failed", reason };
+    this.nat.stop();
     return [];
   }
 
@@ -193,7 +209,7 @@ export class WireguardTunnel implements TunnelAccess {
       mtu,
       isRelay: relay,
       key: this.#keys.current(),
-      peers: planPeers(own, this.#nodes.values()),
+      peers: (actual) => this.nat.plan(own, [...this.#nodes.values()], actual),
     };
   }
 

@@ -136,7 +136,11 @@ export class VolumeJobs {
       const reason = peerProblem || "it has not connected to the leader; check that its daemon is running";
       throw new SwarmError("Unavailable", `cannot copy from node ${peerName || nodeId}: ${reason}`);
     }
-    return openPipe({ link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock }, signal);
+    const call = { link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock };
+    return openPipe(call, signal).catch((error: unknown) => {
+      if (peerProblem === "" || !isSwarmError(error, "Unavailable", "DeadlineExceeded")) throw error;
+      throw new SwarmError(error.code, `${error.message}; ${peerProblem}`, { cause: error });
+    });
   }
 
   async *#serve(input: AsyncIterable<PipeFrame>, context: CallContext): AsyncGenerator<PipeFrame, void, undefined> {

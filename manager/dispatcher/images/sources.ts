@@ -18,6 +18,7 @@ import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
+import { natAdvice } from "../../addresses/tunnel.ts";
 import type { Store } from "../../store/store.ts";
 import { IMAGES_PER_NODE_MAX, ImageDirectory } from "./directory.ts";
 import { ImageInventories, checkInventory } from "./inventories.ts";
@@ -140,7 +141,9 @@ export class ImageSources {
       sources: found.flatMap((nodeId) => {
         const node = nodes.get(nodeId);
         const addr = node === undefined ? undefined : this.addressOf(node);
-        return node === undefined || addr === undefined ? [] : [{ nodeId, nodeName: nodeName(node), addr }];
+        if (node === undefined || addr === undefined) return [];
+        const advice = natAdvice(this.#store.view(), { source: node, target: asker });
+        return [{ nodeId, nodeName: nodeName(node), addr, ...(advice === undefined ? {} : { natAdvice: advice }) }];
       }),
     };
   }

@@ -7,6 +7,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
+import { natAdvice } from "../../addresses/tunnel.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { ImageSources } from "../images/sources.ts";
@@ -84,7 +85,8 @@ export class VolumeJobSet {
     if (peer === undefined) return bare;
     const peerAddr = this.#peers?.addressOf(peer) ?? "";
     const isOff = peerAddr === "" && this.#peers?.takesPart(peer.id) === true;
-    const peerProblem = isOff ? (this.#peers.problems().get(peer.id) ?? LISTENER_OFF) : "";
+    const advice = peerAddr === "" ? undefined : natAdvice(view, { source: peer, target: view.nodes.get(nodeId) });
+    const peerProblem = isOff ? (this.#peers.problems().get(peer.id) ?? LISTENER_OFF) : (advice ?? "");
     return { ...bare, peerAddr, peerName: nodeName(peer), peerProblem };
   }
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Node, NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { TunnelSupport_Implementation } from "../../../../proto/gen/tunnel.ts";
+import { TunnelSupport, TunnelSupport_Implementation } from "../../../../proto/gen/tunnel.ts";
 import { chooseRelay, isBehindNat, sharesRouter } from "../../../../proto/model/network/nat.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 
@@ -22,17 +22,21 @@ interface Traits {
 /** Nodes whose IDs begin with "m" are managers. */
 function node(id: string, traits: Traits = {}): NormalizedNode {
   const { source = PUBLIC, own = [source], dataPath = "", state = READY, relay, publicKey = "key" } = traits;
-  const tunnel = { implementation: TunnelSupport_Implementation.KERNEL, publicKey, ownAddrs: [...own] };
-  return normalizeNode(
+  const tunnel = {
+    ...TunnelSupport.create({ implementation: TunnelSupport_Implementation.KERNEL, publicKey }),
+    ownAddrs: own,
+  };
+  const bare = normalizeNode(
     Node.fromPartial({
       id,
       meta: {},
       spec: { relay },
-      description: { tunnel, dataPath: { addr: dataPath } },
+      description: { dataPath: { addr: dataPath } },
       status: { state, addr: source },
       managerStatus: id.startsWith("m") ? {} : undefined,
     }),
   );
+  return { ...bare, description: { ...bare.description, tunnel } };
 }
 
 const NAT = { source: "203.0.113.201", own: ["192.168.1.11"] };
