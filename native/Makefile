@@ -11,7 +11,7 @@ INIT = $(OUT)/tsswarm-init
 VOLUME = $(OUT)/tsswarm-volume
 SUPERVISOR = $(OUT)/tsswarm-supervisor
 # Shim code that the volume helper reuses to mount an image, resolve paths in it and confine programs.
-VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,capabilities error overlay plan resolve seccomp separate util)
+VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,capabilities error overlay plan resolve seccomp separate sync userns util)
 
 all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) testroot
 

@@ -16,6 +16,7 @@ export const PLAN_OP = {
   DURABLE: 11,
   OUTLIVE: 12,
   NO_WAIT: 13,
+  USERNS: 14,
   HOSTNAME: 32,
   OVERLAY: 33,
   BIND_ROOT: 34,

@@ -73,7 +73,7 @@ static void become_program(const struct child *child, struct process *process, i
 
 static void become_program(const struct child *child, struct process *process, int slave) {
     struct error err;
-    if (take_stdio(child, slave, &err) < 0 || process_become(process, &err) < 0 || process_seal(process, &err) < 0)
+    if (take_stdio(child, slave, &err) < 0 || process_become(process, child->userns, &err) < 0 || process_seal(process, &err) < 0)
         fail(child, EXIT_SETUP, &err);
     int code = program_exec(process->args, process->env, &err);
     fail(child, code, &err);
@@ -113,9 +113,9 @@ static bool shows_cgroups(const struct plan *plan) {
 /* Joining a v1 cgroup takes about 10 ms, so the root is built concurrently when possible. */
 static int set_up_container(const struct child *child, const struct plan *plan, int *slave, struct error *err) {
     bool cgroups_first = shows_cgroups(plan);
-    if (join_paths(plan, err) < 0 || (cgroups_first && enter_cgroups(child, plan, err) < 0))
+    if (join_paths(plan, err) < 0 || userns_prepare(child->userns, err) < 0 || (cgroups_first && enter_cgroups(child, plan, err) < 0))
         return -1;
-    cleanup_close int root = root_build(plan, err);
+    cleanup_close int root = root_build(plan, child->userns, err);
     if (root < 0 || (child->tty && (*slave = make_terminal(child, root, err)) < 0) || root_enter(plan, root, err) < 0)
         return -1;
     return cgroups_first ? 0 : enter_cgroups(child, plan, err);
@@ -131,6 +131,8 @@ void child_run_container(const struct child *child, const struct plan *plan) {
         fail(child, EXIT_SETUP, &err);
     if (sync_send(child->sync, SYNC_READY) < 0 || sync_await(child->sync, SYNC_START) < 0)
         _exit(EXIT_SETUP);
+    if (process_limit(&process, &err) < 0 || userns_enter(child->userns, &err) < 0)
+        fail(child, EXIT_SETUP, &err);
     become_program(child, &process, slave);
 }
 
@@ -145,12 +147,11 @@ static int namespaces_of(const struct plan *plan) {
 }
 
 /* Runs in the exec process, a child of the shim that is already in the namespaces and the v2 cgroup. */
-static void run_execed(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd)
+static void run_execed(const struct child *child, const struct plan *container, struct process *process, int pidfd)
     __attribute__((noreturn));
 
-static void run_execed(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd) {
+static void run_execed(const struct child *child, const struct plan *container, struct process *process, int pidfd) {
     struct error err;
-    struct process process;
     int slave = -1;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (sync_await(child->sync, SYNC_GO) < 0)
@@ -160,16 +161,20 @@ static void run_execed(const struct child *child, const struct plan *container, 
         error_make(&err, errno, "joining the container's cgroup namespace");
         fail(child, EXIT_SETUP, &err);
     }
-    process_init(&process);
-    if ((child->tty && process_name_terminal(&process, &err) < 0) || process_read(&process, container, &err) < 0 ||
-        process_read(&process, plan, &err) < 0 || (child->tty && (slave = make_terminal(child, -1, &err)) < 0))
+    if (userns_enter(child->userns, &err) < 0 || (child->tty && (slave = make_terminal(child, -1, &err)) < 0))
         fail(child, EXIT_SETUP, &err);
-    become_program(child, &process, slave);
+    become_program(child, process, slave);
 }
 
 void child_run_exec(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd) {
     struct error err;
     struct record record;
+    struct process process;
+    process_init(&process);
+    /* Set the limits before joining, so that the host's root opens no path that the container controls. */
+    if ((child->tty && process_name_terminal(&process, &err) < 0) || process_read(&process, container, &err) < 0 ||
+        process_read(&process, plan, &err) < 0 || process_limit(&process, &err) < 0)
+        fail(child, EXIT_SETUP, &err);
     /* CLONE_PARENT makes the process a child of the shim, so that the shim can reap it. */
     struct clone_args args = {.flags = CLONE_PARENT};
     if (plan_find(plan, PLAN_CGROUP_DIR, &record) || plan_find(container, PLAN_CGROUP_DIR, &record)) {
@@ -187,7 +192,7 @@ void child_run_exec(const struct child *child, const struct plan *container, con
     }
     long pid = sys_clone3(&args);
     if (pid == 0)
-        run_execed(child, container, plan, pidfd);
+        run_execed(child, container, &process, pidfd);
     if (pid < 0) {
         error_make(&err, errno, "creating a process in the container");
         fail(child, EXIT_SETUP, &err);

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "plan.h"
+#include "userns.h"
 
 struct child {
     int sync;
@@ -14,6 +15,7 @@ struct child {
     bool no_input; /* stdio[0] is an empty pipe, which the container's /dev/null replaces */
     bool tty;
     unsigned short rows, columns; /* terminal size */
+    const struct userns *userns;
 };
 
 /* Runs in the new namespaces. Builds the root, waits for the start signal and executes the program. */

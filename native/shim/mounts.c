@@ -114,7 +114,7 @@ int mount_bind_source(const struct record *record, struct error *err) {
     return tree < 0 ? error_make(err, errno, "bind source %s", source) : tree;
 }
 
-int mount_bind(int root, const struct record *record, int source, struct error *err) {
+int mount_bind(int root, const struct record *record, int source, const struct userns *userns, struct error *err) {
     const char *path = record_text(record, 1);
     cleanup_close int tree = source;
     struct stat st;
@@ -122,9 +122,11 @@ int mount_bind(int root, const struct record *record, int source, struct error *
         return -1;
     if (fstat(tree, &st) < 0)
         return error_make(err, errno, "bind source %s", record_text(record, 0));
+    if ((record_number(record, 2) & MOUNT_ATTR_IDMAP) != 0 && userns_map_mount(userns, tree, recursion_of(record), err) < 0)
+        return error_wrap(err, "mounting on %s", path);
     bool is_top_only = record_number(record, 3) == BIND_TOP_READ_ONLY;
     struct mount_attr attributes = {
-        .attr_set = record_number(record, 2) & ~(uint64_t)(is_top_only ? MOUNT_ATTR_RDONLY : 0),
+        .attr_set = record_number(record, 2) & ~(uint64_t)(MOUNT_ATTR_IDMAP | (is_top_only ? MOUNT_ATTR_RDONLY : 0)),
         .propagation = record_number(record, 4) != 0 ? record_number(record, 4) : MS_PRIVATE,
     };
     if (mount_setattr(tree, "", AT_EMPTY_PATH | recursion_of(record), &attributes, sizeof attributes) < 0 ||
@@ -135,11 +137,11 @@ int mount_bind(int root, const struct record *record, int source, struct error *
     return target < 0 ? -1 : attach(tree, target, path, err);
 }
 
-int mount_layers(int root, const struct record *record, struct error *err) {
+int mount_layers(int root, const struct record *record, const struct userns *userns, struct error *err) {
     const char *scratch = record_text(record, 0);
-    if (overlay_mount_read_only(scratch, record, 6, err) < 0)
+    if (overlay_mount_read_only(scratch, record, 6, userns, err) < 0)
         return -1;
-    int result = mount_bind(root, record, mount_bind_source(record, err), err);
+    int result = mount_bind(root, record, mount_bind_source(record, err), userns, err);
     if (umount2(scratch, MNT_DETACH) < 0 && result == 0)
         return error_make(err, errno, "unmounting %s", scratch);
     return result;

@@ -6,6 +6,7 @@
 
 #include "error.h"
 #include "plan.h"
+#include "userns.h"
 
 /* The scope of PLAN_BIND. */
 enum bind_scope {
@@ -19,7 +20,7 @@ int mount_filesystem(int root, const struct record *record, struct error *err);
 /* PLAN_BIND. Clones a host file or directory as a detached mount. */
 int mount_bind_source(const struct record *record, struct error *err);
 /* Attaches and closes the result of mount_bind_source. Fails if that call failed. */
-int mount_bind(int root, const struct record *record, int source, struct error *err);
+int mount_bind(int root, const struct record *record, int source, const struct userns *userns, struct error *err);
 /* PLAN_BORROW. After a failure the process may be in the other namespace and must exit. */
 int mount_borrowed(int root, const struct record *record, struct error *err);
 /* PLAN_MASK. Covers a directory with an empty read-only tmpfs, and a file with the host's /dev/null (`null`). */
@@ -32,6 +33,6 @@ int mount_root_read_only(int root, struct error *err);
 int mount_console(int root, int slave, struct error *err);
 
 /* Applies PLAN_IMAGE. */
-int mount_layers(int root, const struct record *record, struct error *err);
+int mount_layers(int root, const struct record *record, const struct userns *userns, struct error *err);
 
 #endif

@@ -28,6 +28,7 @@ enum plan_op {
     PLAN_DURABLE = 11,       /* (empty): syncs in the overlay reach the disk */
     PLAN_OUTLIVE = 12,       /* (empty): an exec keeps running without its client */
     PLAN_NO_WAIT = 13,       /* (empty): an exec is done when its command exits, even if children still write */
+    PLAN_USERNS = 14,        /* host UID and GID of root, number of IDs, path of an existing namespace to join */
     /* Steps that build the root, applied in order. */
     PLAN_HOSTNAME = 32,         /* name */
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */

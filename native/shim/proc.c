@@ -39,6 +39,10 @@ static int open_streams(struct proc *proc, struct child *child, bool with_input,
     }
     if (proc->in >= 0)
         fcntl(proc->in, F_SETFL, O_NONBLOCK);
+    /* The host's root would own the pipes, and the container could not open /dev/stdout. */
+    for (int i = 0; i < 3 && child->userns->fd >= 0; i++)
+        if (fchown(child->stdio[i], child->userns->uid, child->userns->gid) < 0)
+            return error_make(err, errno, "changing the owner of the standard streams");
     return 0;
 }
 
@@ -62,7 +66,8 @@ static void prepare(struct proc *proc, struct child *child, const struct plan *p
 
 /* Closes the shim's sockets, logs and pipes in a new child. */
 static void keep_only(const struct child *child, int extra) {
-    int keep[] = {child->sync, child->stdio[0], child->stdio[1], child->stdio[2], extra};
+    const int *stdio = child->stdio, *owned = child->userns->owned;
+    int keep[] = {child->sync, stdio[0], stdio[1], stdio[2], child->userns->fd, owned[0], owned[1], owned[2], extra};
     close_all_but(keep, sizeof keep / sizeof keep[0]);
 }
 
@@ -95,7 +100,7 @@ static int clone_container(struct proc *proc, struct child *child, const struct 
     cleanup_close int cgroup = -1;
     struct clone_args args = {.flags = CLONE_PIDFD, .pidfd = (uint64_t)(uintptr_t)&proc->pidfd, .exit_signal = SIGCHLD};
     if (plan_find(plan, PLAN_NAMESPACES, &record))
-        args.flags |= record_number(&record, 0) & ~(uint64_t)CLONE_NEWCGROUP;
+        args.flags |= record_number(&record, 0) & ~(uint64_t)(CLONE_NEWCGROUP | proc->userns.owned_flags);
     if (plan_find(plan, PLAN_CGROUP_DIR, &record)) {
         cgroup = open(record_text(&record, 0), O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (cgroup < 0)
@@ -136,22 +141,27 @@ int proc_spawn_container(struct proc *proc, const struct plan *plan, struct erro
     struct record record;
     prepare(proc, &child, plan);
     proc->container = true;
-    int result = sync_pair(&proc->sync, &child.sync, err);
+    child.userns = &proc->userns;
+    int result = userns_open(&proc->userns, plan, err);
+    if (result == 0)
+        result = sync_pair(&proc->sync, &child.sync, err);
     if (result == 0)
         result = open_streams(proc, &child, plan_find(plan, PLAN_STDIN, &record), err);
     if (result == 0)
         result = clone_container(proc, &child, plan, err);
     close_streams(&child);
+    userns_close_owned(&proc->userns);
     if (result == 0)
         result = resume_child(proc, plan, err);
     return result;
 }
 
-int proc_spawn_exec(struct proc *proc, const struct plan *container, int container_pidfd, const struct plan *plan,
+int proc_spawn_exec(struct proc *proc, const struct plan *container, const struct proc *init, const struct plan *plan,
                     struct error *err) {
     struct child child;
     struct record record;
     prepare(proc, &child, plan);
+    child.userns = &init->userns;
     proc->outlives = plan_find(plan, PLAN_OUTLIVE, &record);
     proc->no_wait = plan_find(plan, PLAN_NO_WAIT, &record);
     int result = sync_pair(&proc->sync, &child.sync, err);
@@ -162,8 +172,8 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, int contain
         if (helper < 0)
             result = error_make(err, errno, "forking a helper process for exec");
         if (helper == 0) {
-            keep_only(&child, container_pidfd);
-            child_run_exec(&child, container, plan, container_pidfd);
+            keep_only(&child, init->pidfd);
+            child_run_exec(&child, container, plan, init->pidfd);
         }
     }
     close_streams(&child);

@@ -8,6 +8,7 @@
 
 #include "error.h"
 #include "plan.h"
+#include "userns.h"
 
 struct client;
 
@@ -36,12 +37,13 @@ struct proc {
     struct client *client; /* an exec's client, while connected */
     struct error failure;  /* why it could not start; the text is empty otherwise */
     int failure_code;
+    struct userns userns; /* only for the container's init */
 };
 
 /* Creates the container's init process, which then waits for SYNC_START. */
 int proc_spawn_container(struct proc *proc, const struct plan *plan, struct error *err);
 /* Starts an exec. The helper reports its PID with SYNC_PID. */
-int proc_spawn_exec(struct proc *proc, const struct plan *container, int container_pidfd, const struct plan *plan,
+int proc_spawn_exec(struct proc *proc, const struct plan *container, const struct proc *init, const struct plan *plan,
                     struct error *err);
 /* Moves a process into the plan's v1 cgroups. */
 int proc_join_cgroups(const struct plan *plan, pid_t pid, struct error *err);

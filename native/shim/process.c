@@ -118,7 +118,7 @@ int process_read(struct process *process, const struct plan *plan, struct error 
     return 0;
 }
 
-static int set_limits(const struct process *process, struct error *err) {
+int process_limit(const struct process *process, struct error *err) {
     for (size_t i = 0; i < process->rlimits_count; i++)
         if (setrlimit(process->rlimits[i].resource, &process->rlimits[i].limit) < 0)
             return error_make(err, errno, "resource limit %d", process->rlimits[i].resource);
@@ -148,8 +148,18 @@ static int set_home(struct process *process, struct error *err) {
     return append(&process->env, &process->env_count, pair, err);
 }
 
-int process_become(struct process *process, struct error *err) {
-    if (set_limits(process, err) < 0 || user_find(&process->account, process->user, err) < 0 ||
+static int check_range(const struct user *user, const struct userns *userns, struct error *err) {
+    uint32_t highest = user->uid > user->gid ? user->uid : user->gid;
+    for (size_t i = 0; i < user->groups_count; i++)
+        highest = user->groups[i] > highest ? user->groups[i] : highest;
+    if (userns->fd < 0 || highest < userns->size)
+        return 0;
+    return error_make(err, 0, "user or group %u is outside the user namespace: use an ID below %u, or --userns host",
+                      highest, userns->size);
+}
+
+int process_become(struct process *process, const struct userns *userns, struct error *err) {
+    if (user_find(&process->account, process->user, err) < 0 || check_range(&process->account, userns, err) < 0 ||
         set_home(process, err) < 0 || user_own_streams(&process->account, err) < 0 || enter_cwd(process, err) < 0)
         return -1;
     if (process->capabilities_set && capabilities_bound(&process->capabilities, err) < 0)

@@ -13,6 +13,7 @@
 #include "error.h"
 #include "plan.h"
 #include "user.h"
+#include "userns.h"
 
 #define PROCESS_RLIMITS_MAX 16
 
@@ -46,8 +47,10 @@ int process_name_terminal(struct process *process, struct error *err);
  * Merges the plan's process records into `process`, which points into the plan. Nothing is freed, as execve follows.
  */
 int process_read(struct process *process, const struct plan *plan, struct error *err);
-/* Applies the limits, user and capabilities. The seccomp filter is loaded here or in process_seal. */
-int process_become(struct process *process, struct error *err);
+/* Applies the limits, which needs privileges on the host. */
+int process_limit(const struct process *process, struct error *err);
+/* Applies the user and capabilities. The seccomp filter is loaded here or in process_seal. */
+int process_become(struct process *process, const struct userns *userns, struct error *err);
 /* Drops the remaining privileges. Call execve immediately afterwards. */
 int process_seal(const struct process *process, struct error *err);
 

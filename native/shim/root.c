@@ -45,6 +45,7 @@ static int set_domainname(const char *name, struct error *err) {
 struct inputs {
     int null;
     bool durable;
+    const struct userns *userns;
     int shared[SHARED_MAX]; /* sources of the shared bind mounts, in plan order */
     size_t shared_used;
 };
@@ -81,7 +82,7 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
     case PLAN_LOOPBACK:
         return network_loopback_up(err);
     case PLAN_OVERLAY:
-        *root = overlay_mount(record, inputs->durable, err);
+        *root = overlay_mount(record, inputs->durable, inputs->userns, err);
         return *root < 0 ? -1 : 0;
     case PLAN_BIND_ROOT:
         *root = bind_root(record_text(record, 0), err);
@@ -89,9 +90,9 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
     case PLAN_MOUNT:
         return mount_filesystem(*root, record, err);
     case PLAN_BIND:
-        return mount_bind(*root, record, source_of(record, inputs, err), err);
+        return mount_bind(*root, record, source_of(record, inputs, err), inputs->userns, err);
     case PLAN_IMAGE:
-        return mount_layers(*root, record, err);
+        return mount_layers(*root, record, inputs->userns, err);
     case PLAN_BORROW:
         return mount_borrowed(*root, record, err);
     case PLAN_DEVICE:
@@ -101,7 +102,7 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
     case PLAN_DIRECTORY:
         return make_directory(*root, record, err);
     case PLAN_SYSCTL:
-        return sysctl_set(*root, record, err);
+        return sysctl_set(*root, record, inputs->userns, err);
     case PLAN_HOOK:
         return hook_run(*root, record, err);
     case PLAN_MASK:
@@ -115,9 +116,9 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
     }
 }
 
-int root_build(const struct plan *plan, struct error *err) {
+int root_build(const struct plan *plan, const struct userns *userns, struct error *err) {
     struct record record;
-    struct inputs inputs = {.durable = plan_find(plan, PLAN_DURABLE, &record)};
+    struct inputs inputs = {.durable = plan_find(plan, PLAN_DURABLE, &record), .userns = userns};
     if (take_shared(plan, &inputs, err) < 0 || separate_mounts(err) < 0)
         return -1;
     cleanup_close int null = open("/dev/null", O_PATH | O_CLOEXEC);

@@ -7,9 +7,10 @@
 
 #include "error.h"
 #include "plan.h"
+#include "userns.h"
 
 /* Builds the root and returns an O_PATH descriptor for it. */
-int root_build(const struct plan *plan, struct error *err);
+int root_build(const struct plan *plan, const struct userns *userns, struct error *err);
 /* Makes `root` this process's "/" and detaches the old root. */
 int root_enter(const struct plan *plan, int root, struct error *err);
 

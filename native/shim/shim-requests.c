@@ -73,7 +73,7 @@ static void on_exec(struct shim *shim, struct client *client, const struct frame
         refuse_exec(client, "out of memory");
         return;
     }
-    if (proc_spawn_exec(proc, &shim->plan, shim->container.pidfd, &plan, &err) < 0) {
+    if (proc_spawn_exec(proc, &shim->plan, &shim->container, &plan, &err) < 0) {
         refuse_exec(client, err.text);
         proc_close(proc);
         free(proc);

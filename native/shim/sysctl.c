@@ -7,11 +7,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include "kernel.h"
 #include "util.h"
 
-int sysctl_set(int root, const struct record *record, struct error *err) {
+static int write_sysctl(int root, const struct record *record, struct error *err) {
     const char *name = record_text(record, 0), *value = record_text(record, 1);
     char path[512];
     if ((size_t)snprintf(path, sizeof path, "/proc/sys/%s", name) >= sizeof path)
@@ -25,4 +26,15 @@ int sysctl_set(int root, const struct record *record, struct error *err) {
     if (write(fd, value, strlen(value)) < 0)
         return error_make(err, errno, "sysctl %s=%s", name, value);
     return 0;
+}
+
+/* Older kernels let only the host's root write the sysctls of an IPC namespace, and newer ones only its own root. */
+int sysctl_set(int root, const struct record *record, const struct userns *userns, struct error *err) {
+    int result = write_sysctl(root, record, err);
+    if (result == 0 || userns->fd < 0 || (err->status != EACCES && err->status != EPERM) || seteuid(userns->uid) < 0)
+        return result;
+    result = write_sysctl(root, record, err);
+    if (seteuid(0) < 0)
+        return error_make(err, errno, "switching back to root");
+    return userns_own_new_files(userns, err) < 0 ? -1 : result;
 }

@@ -4,8 +4,9 @@
 
 #include "error.h"
 #include "plan.h"
+#include "userns.h"
 
 /* PLAN_SYSCTL. Writes through the container's /proc after verifying that it is procfs. */
-int sysctl_set(int root, const struct record *record, struct error *err);
+int sysctl_set(int root, const struct record *record, const struct userns *userns, struct error *err);
 
 #endif

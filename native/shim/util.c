@@ -80,9 +80,9 @@ char *read_file(const char *path, size_t limit, size_t *length) {
 }
 
 void close_all_but(const int *keep, size_t count) {
-    int sorted[8];
+    int sorted[16];
     size_t used = 0;
-    for (size_t i = 0; i < count && used < 8; i++) {
+    for (size_t i = 0; i < count && used < 16; i++) {
         if (keep[i] < 3)
             continue;
         size_t at = used++;

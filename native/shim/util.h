@@ -26,7 +26,7 @@ int write_file(const char *path, const char *text, struct error *err);
 /* Reads a regular file of at most `limit` bytes. The caller frees the NUL-terminated result. Sets errno on NULL. */
 char *read_file(const char *path, size_t limit, size_t *length);
 
-/* Closes every descriptor from 3 up that is not among `keep` (at most 8; negative ones are ignored). */
+/* Closes every descriptor from 3 up that is not among `keep` (at most 16; negative ones are ignored). */
 void close_all_but(const int *keep, size_t count);
 
 /* Microseconds since the Unix epoch. */

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
+#include <signal.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "root.h"
@@ -31,6 +33,11 @@ int view_running(const char *path, struct error *err) {
 }
 
 int view_stopped(const struct plan *plan, struct error *err) {
-    cleanup_close int root = copy_mounts(err) < 0 ? -1 : root_build(plan, err);
+    struct userns userns;
+    if (userns_open(&userns, plan, err) < 0 || userns_prepare(&userns, err) < 0 || copy_mounts(err) < 0)
+        return -1;
+    /* Changing the file system user cleared the parent death signal. */
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    cleanup_close int root = root_build(plan, &userns, err);
     return root < 0 || root_enter(plan, root, err) < 0 ? -1 : enter_bare_root(err);
 }

@@ -42,7 +42,7 @@ static int mount_image(const struct fill *fill, struct error *err) {
     if (length >= sizeof payload)
         return error_make(err, 0, "the image has too many layers");
     const struct record record = {.op = PLAN_OVERLAY, .length = (uint32_t)length, .payload = payload};
-    return overlay_mount(&record, false, err);
+    return overlay_mount(&record, false, NULL, err);
 }
 
 static int any_name(const char *name, void *context) {
