@@ -21,6 +21,7 @@ export interface DescribeOptions {
   readonly tunnel?: TunnelSupport | undefined;
   readonly diskNearlyFull: boolean;
   readonly volumeSupport: VolumeSupport;
+  readonly userNamespaces: boolean;
 }
 
 export async function describeNode(options: DescribeOptions): Promise<NodeDescription> {
@@ -41,6 +42,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     diskNearlyFull: options.diskNearlyFull,
     shuttingDown: false,
     volumeSupport: options.volumeSupport,
+    userNamespaces: options.userNamespaces,
   };
 }
 

@@ -8,6 +8,7 @@ export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec/spec.ts";
 export { directoryBytes } from "./volume/size.ts";
 export { type DockerHost, whyLiteral } from "./container/docker-paths.ts";
 export { createPreparer } from "./container/prepare.ts";
+export { remapRange } from "./container/userns/range.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";
 export { type KeyWrapper, readIdentityInfo } from "./identity/files.ts";

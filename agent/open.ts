@@ -32,6 +32,7 @@ import { hostDnsServers } from "./container/host-files.ts";
 import { readCdiCatalog } from "./container/cdi/catalog.ts";
 import { ContainerLogs } from "./container/logs/logs.ts";
 import { createPreparer } from "./container/prepare.ts";
+import { openUserNamespaces } from "./container/userns/node.ts";
 import { describeNode } from "./describe.ts";
 import { ContainerEngine } from "./engine/engine.ts";
 import { EventFiles } from "./engine/event-files.ts";
@@ -91,6 +92,8 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly labels: Readonly<Record<string, string>>;
   readonly genericResources: readonly GenericResource[];
   readonly defaultUlimits: readonly Ulimit[];
+  /** The value of --userns-remap, if it is set. */
+  readonly usernsRemap?: string | undefined;
   readonly cdiSpecDirs: readonly string[];
   readonly pluginDirs: readonly string[];
   /** The default bridge's address with its prefix length. Undefined to choose one. */
@@ -174,6 +177,8 @@ export async function openAgentComponents(
 ): Promise<AgentComponents> {
   const { cgroupParent, clock, daemonPorts, hostCredentials, isDiskNearlyFull, logger, random, runDir, stateDir } =
     options;
+  const userns = await openUserNamespaces(options, signal);
+  if (userns.obstacle !== undefined) logger.info(userns.obstacle);
   const redis = RedisSink.open({
     path: join(stateDir, "agent", "redis.json"),
     clock,
@@ -199,6 +204,7 @@ export async function openAgentComponents(
       dataPath: await clusterNetworks.dataPath(),
       tunnel: await clusterNetworks.tunnelSupport(),
       diskNearlyFull: await isDiskNearlyFull(),
+      userNamespaces: userns.obstacle === undefined,
       volumeSupport: { ...volumeEngines(), drivers: await plugins.drivers() },
     });
   const traffic = new TrafficMeter(clock);
@@ -336,6 +342,7 @@ export async function openAgentComponents(
     images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
     volumes,
     logs,
+    userns,
     runDir: join(runDir, "s"),
     cgroupParent,
     compose: createPreparer({

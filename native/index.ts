@@ -30,6 +30,8 @@ export { type DatagramClient, connectDatagram } from "./datagram.ts";
 export { tryWatch } from "./container/log-watcher.ts";
 export { resumeLog } from "./container/log-resume.ts";
 export { STDIN_ANNOTATION } from "./container/plan.ts";
+export { type IdMap, withHostOwner } from "./container/id-map.ts";
+export { specMappings } from "./container/plan-userns.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts";
 export type { BlockUsage, CgroupUsage, ControlReader } from "./cgroup/usage.ts";

@@ -39,12 +39,13 @@ export interface CreatedContainer {
  */
 export async function createContainer(options: CreateContainerOptions, signal: AbortSignal): Promise<CreatedContainer> {
   const { dir, image, deps } = options;
-  const { id, network, spec } = options.request;
+  const { id, idMap, network, spec } = options.request;
   let record: ContainerRecord = {
     taskId: network.taskId,
     made: false,
     imageId: image.id,
     mountedImageIds: image.mounted?.map((each) => each.id),
+    ...(idMap && { idMap }),
     stopSignal: stopSignal(spec, image),
     addresses: [],
     ports: [],

@@ -10,6 +10,7 @@ import type { DockerPaths } from "./docker-paths.ts";
 import type { ContainerLogs } from "./logs/logs.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec/process.ts";
+import type { UserNamespaces } from "./userns/node.ts";
 
 export interface ContainerDeps {
   readonly runtime: ContainerRuntime;
@@ -19,6 +20,8 @@ export interface ContainerDeps {
   readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove" | "allowJson">;
   /** What binds of Docker's directories get. Defaults to the directories next to `dir`. */
   readonly dockerPaths?: DockerPaths | undefined;
+  /** By default, only containers that ask for a user namespace get one, with the built-in range. */
+  readonly userns?: UserNamespaces;
   /** `<state>/containers`. */
   readonly dir: string;
   /** The directory of the shim sockets. Its path must be short. */

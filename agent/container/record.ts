@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { IdMap } from "../../native/index.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 
@@ -16,6 +17,8 @@ export interface ContainerRecord {
   readonly imageId: string;
   /** The images of its image mounts, if it has any. */
   readonly mountedImageIds?: readonly string[] | undefined;
+  /** The range of its user namespace, if it has one. */
+  readonly idMap?: IdMap | undefined;
   /** The signal number for a graceful stop. */
   readonly stopSignal: number;
   /** In CIDR notation. */

@@ -1,5 +1,6 @@
 // A request to create a container for a task, a user or a build.
 
+import type { IdMap } from "../../native/index.ts";
 import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import type { NetworkRequest } from "../network/request.ts";
@@ -34,6 +35,10 @@ export interface ContainerRequest {
    * A trial only verifies that creation works. It is never marked as created, so it is not listed, adopted or started.
    */
   readonly isTrial?: boolean;
+  /** The range of its user namespace. Undefined for the host's namespace. */
+  readonly idMap?: IdMap | undefined;
+  /** A build's step may use the host's network from a user namespace, because a build cannot opt out of one. */
+  readonly isOfBuild?: boolean;
   /** The initial terminal size. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
   /** The running containers whose namespaces it joins. */
@@ -45,4 +50,5 @@ export interface JoinedContainer {
   readonly pid: number;
   /** Its directory. */
   readonly dir: string;
+  readonly idMap?: IdMap | undefined;
 }

@@ -10,6 +10,7 @@ import { ANONYMOUS_LABEL } from "../volume/record.ts";
 import { type VolumeUse, anonymousVolumeName } from "../volume/request.ts";
 import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
+import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
 
 /**
@@ -27,9 +28,11 @@ export async function withVolumes<Request extends Pick<ContainerRequest, "id" | 
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
   const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
-  const withDirs = mounts.map((mount) => {
+  const withDirs = mounts.map((mount): ResolvedMount => {
     const dir = dirs[ofVolumes.indexOf(mount)];
-    return dir === undefined ? mount : dirMount(mount, dir);
+    if (dir === undefined) return mount;
+    const { o = "" } = volumes.optionsOf(mount.source) ?? mount.volumeOptions;
+    return { ...dirMount(mount, dir), ...(/(?:^|,)r?bind(?:,|$)/.test(o) && { isHostDirectory: true }) };
   });
   return { ...request, spec: { ...spec, mounts: withDirs } };
 }

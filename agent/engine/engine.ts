@@ -1,9 +1,11 @@
 // The container engine of this node. It manages standalone containers from creation to removal, and exposes task
 // containers, which their controllers manage (task-container.ts). Operations on a running container of either kind are in live/.
 
+import type { IdMap } from "../../native/index.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerImage } from "../container/deps.ts";
 import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
+import { idMapFor } from "../container/userns/node.ts";
 import { ContainerIndex } from "./container-index.ts";
 import type { EventBus } from "./events.ts";
 import { type TaskContainerSource, TaskContainer } from "./task-container.ts";
@@ -71,6 +73,11 @@ export class ContainerEngine implements Engine {
   lend(image: ContainerImage): Disposable {
     this.#lent.set(image.id, image);
     return { [Symbol.dispose]: () => void this.#lent.delete(image.id) };
+  }
+
+  /** The range of a container that does not choose its user namespace. Undefined for the host's namespace. */
+  defaultIdMap(): IdMap | undefined {
+    return idMapFor("", this.#deps.userns);
   }
 
   find(ref: string): EngineContainer {

@@ -148,7 +148,7 @@ export class TaskContainer {
     this.#config ??= this.#merged();
     const image = { imageId: this.#imageId, imageConfig: this.#imageConfig };
     const info = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };
-    return viewOf(this.#deps, { ...info, ...image, owner: "task" }, {});
+    return viewOf(this.#deps, { ...info, ...image, idMap: unit.record?.idMap, owner: "task" }, {});
   }
 
   #merged(): NormalizedConfig {

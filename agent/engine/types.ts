@@ -3,7 +3,7 @@
 // FailedPrecondition (409). Calls that change a container take no signal, because they finish even if the client
 // disconnects.
 
-import type { Container, ExecOptions, LogLineRecord, Session } from "../../native/index.ts";
+import type { Container, ExecOptions, LogLineRecord, Session, IdMap } from "../../native/index.ts";
 import type { ContainerConfig, NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
 import type { HealthResult } from "../container/health/log.ts";
@@ -129,6 +129,8 @@ export interface ContainerView {
    * no description.
    */
   readonly config: NormalizedConfig;
+  /** The range of its user namespace, if it has one. */
+  readonly idMap?: IdMap | undefined;
   readonly state: ContainerState;
   /** All attached networks. Addresses are set only while it is running. */
   readonly networks: readonly ContainerEndpoint[];

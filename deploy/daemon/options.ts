@@ -58,6 +58,8 @@ export interface DaemonOptions {
   readonly genericResources: readonly GenericResource[];
   /** Apply to every container unless its service overrides them. */
   readonly defaultUlimits: readonly Ulimit[];
+  /** "default" or USER[:GROUP]. Undefined if containers get a user namespace only on request. */
+  readonly usernsRemap: string | undefined;
   /** In rising order of precedence. */
   readonly cdiSpecDirs: readonly string[];
   /** In falling order of precedence. */
@@ -143,6 +145,7 @@ export function daemonCommand(): Command {
       [],
     )
     .option("--cgroup-parent <path>", "Set parent cgroup for all containers", "/tsswarm")
+    .option("--userns-remap <user>", 'Run containers in a user namespace by default ("default" or USER[:GROUP])')
     .option(
       "--label <label>",
       "Set an engine label on this node (key=value)",
@@ -225,6 +228,7 @@ function optionsOf(command: Command): DaemonOptions {
     bip?: string;
     defaultAddressPool: readonly string[];
     cgroupParent: string;
+    usernsRemap?: string;
     cdiSpecDir: string[];
     pluginDir: string[];
     label: readonly string[];
@@ -281,6 +285,7 @@ function optionsOf(command: Command): DaemonOptions {
     bip: given.bip === undefined ? undefined : parseBip(given.bip),
     defaultAddressPools: parseAddressPools(given.defaultAddressPool),
     ...containers,
+    usernsRemap: given.usernsRemap === "" ? undefined : given.usernsRemap,
     ...registries,
     strict: parseStrict(given.strict),
     logLevel,

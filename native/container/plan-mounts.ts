@@ -19,6 +19,7 @@ const ATTRIBUTES: Readonly<Record<string, number>> = {
   noatime: 0x10,
   strictatime: 0x20,
   nodiratime: 0x80,
+  idmap: 0x100000,
   rw: 0,
   suid: 0,
   dev: 0,

@@ -7,6 +7,7 @@ import { jsonFields } from "./log-attrs.ts";
 import { type Bundle, addHooks } from "./hooks.ts";
 import { addMounts, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
+import { addUserNamespace, idMapOf, withHostIds } from "./plan-userns.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
 import type { ExecOptions, LogOptions } from "../types.ts";
 
@@ -34,7 +35,10 @@ export interface PlanOptions extends Bundle {
 export function compilePlan(options: PlanOptions): Buffer {
   const plan = new PlanWriter();
   addShimSettings(plan, options);
-  addRoot(plan, options);
+  const map = idMapOf(options.spec);
+  const joined = options.spec.linux.namespaces.find(({ type }) => type === "user")?.path;
+  if (map !== undefined) addUserNamespace(plan, map, joined);
+  addRoot(plan, map === undefined ? options : { ...options, spec: withHostIds(options.spec, map) });
   const { process } = options.spec;
   if (process.terminal === true) {
     plan.add("TTY", process.consoleSize?.height ?? 24, process.consoleSize?.width ?? 80);
@@ -62,12 +66,11 @@ export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffe
 }
 
 /** CLONE_NEW* from linux/sched.h. */
-const CLONE: Readonly<Record<NamespaceType, number>> = {
+const CLONE: Readonly<Record<Exclude<NamespaceType, "user">, number>> = {
   mount: 0x00020000,
   cgroup: 0x02000000,
   uts: 0x04000000,
   ipc: 0x08000000,
-  user: 0x10000000,
   pid: 0x20000000,
   network: 0x40000000,
 };
@@ -78,7 +81,7 @@ function addShimSettings(plan: PlanWriter, options: PlanOptions): void {
   const { namespaces } = options.spec.linux;
   let flags = 0;
   for (const { type, path } of namespaces) {
-    if (type === "user") throw new SwarmError("InvalidArgument", "user namespaces are not supported");
+    if (type === "user") continue;
     if (path === undefined || path === "") flags |= CLONE[type];
     else if (type === "mount") {
       throw new SwarmError("InvalidArgument", `a container cannot join the ${type} namespace ${path}`);

@@ -66,6 +66,9 @@ export interface SpecMount {
 
 export interface SpecLinux {
   readonly namespaces: readonly { readonly type: NamespaceType; readonly path?: string }[];
+  /** For a user namespace: one range each, of equal size. Bind mounts with the option "idmap" use them too. */
+  readonly uidMappings?: readonly SpecIdMapping[];
+  readonly gidMappings?: readonly SpecIdMapping[];
   /** An absolute path within each hierarchy, such as "/tsswarm/<id>". */
   readonly cgroupsPath: string;
   readonly resources?: SpecResources;
@@ -75,6 +78,12 @@ export interface SpecLinux {
   readonly devices?: readonly SpecDevice[];
   readonly seccomp?: SpecSeccomp;
   readonly rootfsPropagation?: string;
+}
+
+export interface SpecIdMapping {
+  readonly containerID: number;
+  readonly hostID: number;
+  readonly size: number;
 }
 
 export type NamespaceType = "pid" | "network" | "mount" | "ipc" | "uts" | "user" | "cgroup";

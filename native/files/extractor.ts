@@ -5,6 +5,7 @@
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { IdMap } from "../container/id-map.ts";
 import { openEntry, listNames, pathIn } from "../tar/entry-handle.ts";
 import { cleanPath } from "../tar/layer-applier.ts";
 import {
@@ -21,6 +22,7 @@ import {
 } from "../tar/layer-syscalls.ts";
 import { quoteName, type TarEntry, type TarSink } from "../tar/tar-entry.ts";
 import { type TempFiles, linkUnnamed, openUnnamed } from "./temp-files.ts";
+import { entryForHost } from "./mapped-files.ts";
 import type { Owner } from "./root-owner.ts";
 import { type DirHandle, findDirectory, requireDirectory, resolveSymlinks } from "./root-paths.ts";
 
@@ -32,6 +34,7 @@ export interface ExtractOptions {
   /** Reject replacing a directory with a non-directory, and the reverse. */
   readonly keepsKinds: boolean;
   readonly drafts: TempFiles;
+  readonly idMap?: IdMap | undefined;
 }
 
 /** The entry being extracted. */
@@ -60,7 +63,8 @@ export class Extractor implements TarSink, Disposable {
     this.#options = options;
   }
 
-  entry(entry: TarEntry): void {
+  entry(archived: TarEntry): void {
+    const entry = entryForHost({ ...archived, ...this.#options.owner }, this.#options.idMap);
     const parts = this.#partsOf(entry.path);
     const name = parts.at(-1);
     if (name === undefined || parts.length === this.#options.into.length) {
@@ -159,7 +163,7 @@ export class Extractor implements TarSink, Disposable {
 
   /** Sets the owner first, because chown clears setuid and file capabilities. */
   #setMetadata(dir: DirFd, name: string, entry: TarEntry): void {
-    const { gid, uid } = this.#options.owner ?? entry;
+    const { gid, uid } = entry;
     setOwnerAndMode(dir, { name, uid, gid, mode: undefined });
     setMode(dir, name, entry.mode);
     for (const [attribute, value] of entry.xattrs) {

@@ -5,10 +5,12 @@ import { mkdirSync } from "node:fs";
 import { cleanPath } from "../tar/layer-applier.ts";
 import { TarReader } from "../tar/tar-reader.ts";
 import { TreePacker } from "../tar/tree-packer.ts";
+import type { IdMap } from "../container/id-map.ts";
 import { overlayDirs } from "../container/overlay-dirs.ts";
 import { TempFiles, removeNotedTempFile } from "./temp-files.ts";
 import { Extractor } from "./extractor.ts";
 import { type FileChange, changesOf, runtimeStubs } from "./layer-changes.ts";
+import { ownerForContainer } from "./mapped-files.ts";
 import { mountStubs } from "./mount-stubs.ts";
 import { type Owner, ownerOf } from "./root-owner.ts";
 import { type PathInfo, statPath, requireDirectory, locatePath, rootAt, toBytes } from "./root-paths.ts";
@@ -20,6 +22,8 @@ interface InRoot {
   /** One of the directories of a RootView. */
   readonly root: string;
   readonly path: string;
+  /** Of the container's user namespace. */
+  readonly idMap?: IdMap | undefined;
 }
 
 interface WritableLayer {
@@ -36,7 +40,7 @@ export interface FileJobs {
   /** Packs the path as a tar, named after its last component. */
   pack(request: InRoot): Generator<Uint8Array>;
   /** Packs the whole root as a tar. */
-  packRoot(request: Pick<InRoot, "root">): Generator<Uint8Array>;
+  packRoot(request: Omit<InRoot, "path">): Generator<Uint8Array>;
   /**
    * Each step after the first takes a chunk of the tar, or undefined at the end. If `user` is empty, the archive's
    * owners are used.
@@ -45,7 +49,7 @@ export interface FileJobs {
     request: InRoot & { readonly user: string; readonly keepsKinds: boolean; readonly note: string | undefined },
   ): Generator<undefined, void, Uint8Array | undefined>;
   /** Removes the temporary file recorded in the note of an interrupted `unpack`. */
-  removeDraft(request: Pick<InRoot, "root"> & { readonly note: string }): Generator<undefined>;
+  removeDraft(request: Omit<InRoot, "path"> & { readonly note: string }): Generator<undefined>;
   changes(request: WritableLayer): Generator<readonly FileChange[]>;
   /** Packs the container's changes as an image layer. */
   packLayer(request: WritableLayer): Generator<Uint8Array>;
@@ -70,12 +74,12 @@ export const FILE_JOBS: FileJobs = {
     const { above, called, name } = locatePath(toBytes(request.path));
     using root = rootAt(request.root);
     using dir = requireDirectory(root.fd, above);
-    yield* coalesceChunks(new TreePacker({ isLayer: false }).pack(dir.fd, { name, path: called }));
+    yield* coalesceChunks(rootPacker(request).pack(dir.fd, { name, path: called }));
   },
 
   *packRoot(request) {
     using root = rootAt(request.root);
-    yield* coalesceChunks(new TreePacker({ isLayer: false }).pack(root.fd, { name: ".", path: "" }));
+    yield* coalesceChunks(rootPacker(request).pack(root.fd, { name: ".", path: "" }));
   },
 
   *unpack(request) {
@@ -84,7 +88,7 @@ export const FILE_JOBS: FileJobs = {
     requireDirectory(root.fd, into)[Symbol.dispose]();
     const owner = request.user === "" ? undefined : ownerOf(root.fd, request.user);
     using drafts = new TempFiles(request.note);
-    using extractor = new Extractor(root.fd, { into, owner, drafts, keepsKinds: request.keepsKinds });
+    using extractor = new Extractor(root.fd, { ...request, into, owner, drafts });
     const reader = new TarReader(extractor);
     for (let piece = yield; piece !== undefined; piece = yield) reader.push(piece);
     reader.finish();
@@ -117,6 +121,10 @@ export const FILE_JOBS: FileJobs = {
     yield* coalesceChunks(packer.pack(upper.fd, { name: ".", path: "" }));
   },
 };
+
+function rootPacker({ idMap }: Pick<InRoot, "idMap">): TreePacker {
+  return new TreePacker({ isLayer: false, mapOwner: (found) => ownerForContainer(found, idMap) });
+}
 
 /** Creates the upper directory if needed, because a container that never started has none. */
 function upperOf(dir: string): ReturnType<typeof rootAt> {

@@ -5,12 +5,14 @@ import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { collectChunks } from "../tar/chunk-gc.ts";
+import type { IdMap } from "../container/id-map.ts";
 import { errnoError } from "../ffi.ts";
 import { FILE_JOBS } from "./file-jobs.ts";
 import type { Step, StepReply } from "./file-workers.ts";
+import { asContainerRoot } from "./mapped-files.ts";
 
 const port = defined(parentPort, "the port of a Worker");
-const jobs = new Map<number, Generator<unknown, void, Uint8Array | undefined>>();
+const jobs = new Map<number, { job: Generator<unknown, void, Uint8Array | undefined>; idMap: IdMap | undefined }>();
 
 port.on("message", (step: Step) => {
   try {
@@ -22,15 +24,18 @@ port.on("message", (step: Step) => {
 });
 
 function take(step: Step): IteratorResult<unknown> {
-  if (step.kind === "begin") jobs.set(step.id, FILE_JOBS[step.name](step.request as never));
-  const job = defined(jobs.get(step.id), "a started job");
+  if (step.kind === "begin") {
+    const { idMap } = step.request as { readonly idMap?: IdMap };
+    jobs.set(step.id, { job: FILE_JOBS[step.name](step.request as never), idMap });
+  }
+  const { idMap, job } = defined(jobs.get(step.id), "a started job");
   if (step.kind === "end") {
     jobs.delete(step.id);
-    return job.return();
+    return asContainerRoot(idMap, () => job.return());
   }
   const input = step.kind === "next" ? step.input : undefined;
   collectChunks(input?.length ?? 0);
-  return job.next(input);
+  return asContainerRoot(idMap, () => job.next(input));
 }
 
 /** Replaces node:fs messages, whose /proc/self/fd paths mean nothing to users. */

@@ -6,9 +6,11 @@ import { join } from "node:path";
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { IdMap } from "../container/id-map.ts";
 import { overlayDirs, prepareOverlay } from "../container/overlay-dirs.ts";
 import { addMounts } from "../container/plan-mounts.ts";
 import { PlanWriter } from "../container/plan-records.ts";
+import { addUserNamespace } from "../container/plan-userns.ts";
 import type { SpecMount } from "../container/runtime-spec.ts";
 import { openShimBinary } from "../container/spawn.ts";
 import { readAll, reapIfExited, startProgram } from "../launch.ts";
@@ -33,6 +35,8 @@ export interface StoppedRoot {
   /** Created if it is missing. */
   readonly workingDir: string;
   readonly isReadOnly: boolean;
+  /** The view then shows the host's IDs, as that of a running container does. */
+  readonly idMap?: IdMap | undefined;
 }
 
 const REAP_MS_MAX = 1000;
@@ -48,6 +52,7 @@ export async function viewStopped(root: StoppedRoot, clock: Clock, signal: Abort
   const [target, planPath] = [join(root.dir, "rootfs"), join(root.dir, "plan")];
   const dirs = overlayDirs(root.dir);
   const plan = new PlanWriter().add("OVERLAY", target, dirs.upperDir, dirs.workDir, ...root.layers);
+  if (root.idMap !== undefined) addUserNamespace(plan, root.idMap);
   addMounts(plan, root.mounts, []);
   plan.add("DIRECTORY", root.workingDir, "if possible");
   if (root.isReadOnly) plan.add("ROOT_READ_ONLY");

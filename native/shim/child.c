@@ -73,7 +73,8 @@ static void become_program(const struct child *child, struct process *process, i
 
 static void become_program(const struct child *child, struct process *process, int slave) {
     struct error err;
-    if (take_stdio(child, slave, &err) < 0 || process_become(process, child->userns, &err) < 0 || process_seal(process, &err) < 0)
+    if (take_stdio(child, slave, &err) < 0 || process_become(process, child->userns, &err) < 0 ||
+        process_seal(process, &err) < 0)
         fail(child, EXIT_SETUP, &err);
     int code = program_exec(process->args, process->env, &err);
     fail(child, code, &err);
@@ -113,7 +114,8 @@ static bool shows_cgroups(const struct plan *plan) {
 /* Joining a v1 cgroup takes about 10 ms, so the root is built concurrently when possible. */
 static int set_up_container(const struct child *child, const struct plan *plan, int *slave, struct error *err) {
     bool cgroups_first = shows_cgroups(plan);
-    if (join_paths(plan, err) < 0 || userns_prepare(child->userns, err) < 0 || (cgroups_first && enter_cgroups(child, plan, err) < 0))
+    if (join_paths(plan, err) < 0 || userns_prepare(child->userns, err) < 0 ||
+        (cgroups_first && enter_cgroups(child, plan, err) < 0))
         return -1;
     cleanup_close int root = root_build(plan, child->userns, err);
     if (root < 0 || (child->tty && (*slave = make_terminal(child, root, err)) < 0) || root_enter(plan, root, err) < 0)

@@ -11,7 +11,7 @@
 
 struct child {
     int sync;
-    int stdio[3]; /* all -1 with a terminal */
+    int stdio[3];  /* all -1 with a terminal */
     bool no_input; /* stdio[0] is an empty pipe, which the container's /dev/null replaces */
     bool tty;
     unsigned short rows, columns; /* terminal size */

@@ -104,7 +104,8 @@ static int set_read_only(int tree, unsigned int flags) {
 int mount_bind_source(const struct record *record, struct error *err) {
     const char *source = record_text(record, 0), *below = record_text(record, 5);
     bool whole = below[0] == '\0';
-    cleanup_close int found = whole ? -1 : open_below(source, below, record->op == PLAN_IMAGE ? "image" : "volume", err);
+    cleanup_close int found =
+        whole ? -1 : open_below(source, below, record->op == PLAN_IMAGE ? "image" : "volume", err);
     if (!whole && found < 0)
         return -1;
     const unsigned int flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | recursion_of(record);
@@ -122,7 +123,8 @@ int mount_bind(int root, const struct record *record, int source, const struct u
         return -1;
     if (fstat(tree, &st) < 0)
         return error_make(err, errno, "bind source %s", record_text(record, 0));
-    if ((record_number(record, 2) & MOUNT_ATTR_IDMAP) != 0 && userns_map_mount(userns, tree, recursion_of(record), err) < 0)
+    if ((record_number(record, 2) & MOUNT_ATTR_IDMAP) != 0 &&
+        userns_map_mount(userns, tree, recursion_of(record), err) < 0)
         return error_wrap(err, "mounting on %s", path);
     bool is_top_only = record_number(record, 3) == BIND_TOP_READ_ONLY;
     struct mount_attr attributes = {

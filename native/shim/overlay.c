@@ -106,7 +106,8 @@ out:
     return result;
 }
 
-int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first, const struct userns *userns, struct error *err) {
+int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first,
+                            const struct userns *userns, struct error *err) {
     char options[4096];
     int dirs[LAYERS_MAX], result = -1;
     size_t count = 0, length = (size_t)snprintf(options, sizeof options, "ro,index=off,metacopy=off,redirect_dir=off");

@@ -1,4 +1,5 @@
-/* Mounts an image's layers and the container's writable layer with overlayfs. The layers are idmapped if there is a user namespace. `userns` may be NULL. */
+/* Mounts an image's layers and the container's writable layer with overlayfs, idmapped if `userns` is open. It may be
+ * NULL. */
 #ifndef TSSWARM_OVERLAY_H
 #define TSSWARM_OVERLAY_H
 
@@ -10,6 +11,7 @@
 int overlay_mount(const struct record *record, bool durable, const struct userns *userns, struct error *err);
 
 /* Mounts the layers in the record's fields from `first` on `target`, a directory that is created if it is missing. */
-int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first, const struct userns *userns, struct error *err);
+int overlay_mount_read_only(const char *target, const struct record *record, unsigned int first,
+                            const struct userns *userns, struct error *err);
 
 #endif

@@ -30,10 +30,14 @@ static int write_sysctl(int root, const struct record *record, struct error *err
 
 /* Older kernels let only the host's root write the sysctls of an IPC namespace, and newer ones only its own root. */
 int sysctl_set(int root, const struct record *record, const struct userns *userns, struct error *err) {
+    struct error first;
+    if (write_sysctl(root, record, &first) == 0)
+        return 0;
+    if (userns->fd < 0 || (first.status != EACCES && first.status != EPERM) || seteuid(userns->uid) < 0) {
+        *err = first;
+        return -1;
+    }
     int result = write_sysctl(root, record, err);
-    if (result == 0 || userns->fd < 0 || (err->status != EACCES && err->status != EPERM) || seteuid(userns->uid) < 0)
-        return result;
-    result = write_sysctl(root, record, err);
     if (seteuid(0) < 0)
         return error_make(err, errno, "switching back to root");
     return userns_own_new_files(userns, err) < 0 ? -1 : result;

@@ -23,6 +23,15 @@ export interface PackOptions {
   readonly latestS?: number | undefined;
   /** Archive paths to exclude. */
   readonly without?: ReadonlySet<string>;
+  /** Translates what the file system reports. */
+  readonly mapOwner?: (found: PackedOwner) => PackedOwner;
+}
+
+/** The parts of a file's metadata that contain IDs. */
+export interface PackedOwner {
+  readonly uid: number;
+  readonly gid: number;
+  readonly xattrs: ReadonlyMap<string, Buffer>;
 }
 
 interface EntryPath {
@@ -134,7 +143,9 @@ export class TreePacker {
     }
   }
 
-  #metadata(stat: BigIntStats, xattrs: ReadonlyMap<string, Buffer>): Omit<TarMember, "data" | "path"> {
+  #metadata(stat: BigIntStats, attributes: ReadonlyMap<string, Buffer>): Omit<TarMember, "data" | "path"> {
+    const found = { uid: Number(stat.uid), gid: Number(stat.gid), xattrs: attributes };
+    const { gid, uid, xattrs } = this.#options.mapOwner?.(found) ?? found;
     const pax: Record<string, string | Uint8Array> = {};
     const { isLayer, latestS = Infinity } = this.#options;
     const mtimeNs = stat.mtimeNs / SECOND_NS >= latestS ? BigInt(latestS) * SECOND_NS : stat.mtimeNs;
@@ -148,7 +159,7 @@ export class TreePacker {
       if (isKept) pax[`SCHILY.xattr.${attribute}`] = value;
     }
     const mtimeS = Number((mtimeNs - rest) / SECOND_NS);
-    return { mode: Number(stat.mode) & 0o7777, uid: Number(stat.uid), gid: Number(stat.gid), mtimeS, pax };
+    return { mode: Number(stat.mode) & 0o7777, uid, gid, mtimeS, pax };
   }
 }
 

@@ -1,13 +1,21 @@
 // Times a container that runs `true`, from creation to removal. Interleaves the native runtime with `crun run` of an
 // equivalent bundle: overlay root, cgroup limits, default seccomp profile and private namespaces. crun's overlay is
-// already mounted and a small shell starts it, so its time includes no Node overhead.
+// already mounted and a small shell starts it, so its time includes no Node overhead. A second row compares a start in a
+// user namespace with ours without one.
 
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { type ContainerRuntime, defaultSeccomp, openCgroups, openContainerRuntime } from "../../native/index.ts";
+import { DEFAULT_ID_MAP } from "../../agent/container/userns/range.ts";
+import {
+  type ContainerRuntime,
+  defaultSeccomp,
+  openCgroups,
+  openContainerRuntime,
+  specMappings,
+} from "../../native/index.ts";
 import type { RuntimeSpec } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { MASKED, type TestBed, makeTestBed, newId, tinySpec } from "../container/support/tiny-root.ts";
@@ -24,12 +32,15 @@ export const bench: Bench = async (signal) => {
     const runtime = openContainerRuntime({ clock: systemClock });
     const ours: number[] = [];
     const theirs: number[] = [];
+    const mapped: number[] = [];
     for (let run = -WARM_UP; run < RUNS; run++) {
-      const mine = await timeOurs(runtime, bed, signal);
+      const mine = await timeOurs({ runtime, bed, hasUserns: false }, signal);
       const other = await peer.run();
+      const inUserns = await timeOurs({ runtime, bed, hasUserns: true }, signal);
       if (run < 0) continue;
       ours.push(mine);
       theirs.push(other);
+      mapped.push(inUserns);
     }
     const row = {
       what: "container start",
@@ -39,7 +50,14 @@ export const bench: Bench = async (signal) => {
       peer_name: "crun",
       runs: RUNS,
     };
-    return [{ ...row, ratio: ratioOf(row) }];
+    const withUserns = {
+      ...row,
+      what: "container start in a user namespace",
+      ours: rounded(median(mapped)),
+      peer: row.ours,
+      peer_name: "without one",
+    };
+    return [row, withUserns].map((each) => ({ ...each, ratio: ratioOf(each) }));
   } finally {
     await peer.close();
     await openCgroups().removeTree(bed.cgroupParent, signal);
@@ -63,10 +81,23 @@ function benchSpec(place: { readonly id: string; readonly dir: string; readonly 
   });
 }
 
-async function timeOurs(runtime: ContainerRuntime, bed: TestBed, signal: AbortSignal): Promise<number> {
+function withUserNamespace(spec: RuntimeSpec): RuntimeSpec {
+  const namespaces = [...spec.linux.namespaces, { type: "user" as const }];
+  return { ...spec, linux: { ...spec.linux, namespaces, ...specMappings(DEFAULT_ID_MAP) } };
+}
+
+async function timeOurs(
+  {
+    bed,
+    hasUserns,
+    runtime,
+  }: { readonly runtime: ContainerRuntime; readonly bed: TestBed; readonly hasUserns: boolean },
+  signal: AbortSignal,
+): Promise<number> {
   const id = newId();
   const dir = bed.dirOf(id);
-  const spec = benchSpec({ id, dir, cgroupParent: bed.cgroupParent });
+  const plain = benchSpec({ id, dir, cgroupParent: bed.cgroupParent });
+  const spec = hasUserns ? withUserNamespace(plain) : plain;
   const log = { path: join(dir, "log"), maxBytes: 1_000_000, maxFiles: 2 };
   const startedMs = systemClock.monotonicMs();
   const container = await runtime.create({ id, dir, runDir: bed.runDir, spec, layers: [bed.layer], log }, signal);

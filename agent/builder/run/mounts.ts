@@ -3,7 +3,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
-import { mountPrivateTmpfs } from "../../../native/index.ts";
+import { type IdMap, mountPrivateTmpfs, withHostOwner } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { longId } from "../../engine/deps.ts";
@@ -16,6 +16,8 @@ import { openCacheMount, setAccess } from "./cache-mounts.ts";
 
 export interface Mounted {
   readonly mounts: readonly Mount[];
+  /** The targets of the mounts whose files have the container's IDs. Those on the tmpfs have the host's. */
+  readonly idmapped: readonly string[];
   /** KEY=VALUE entries. */
   readonly env: readonly string[];
 }
@@ -23,6 +25,8 @@ export interface Mounted {
 interface MountRequest {
   readonly mounts: readonly RunMount[];
   readonly inputs: readonly SelectedPath[];
+  /** The range of the step's user namespace, if it has one. */
+  readonly idMap: IdMap | undefined;
   /** Disposed of when the step ends. */
   readonly held: AsyncDisposableStack;
 }
@@ -52,7 +56,9 @@ export async function mountAll(job: Job, request: MountRequest): Promise<Mounted
     if (fields !== undefined)
       mounts.set(mount.target, Mount.create({ type: Mount_Type.BIND, target: mount.target, ...fields }));
   }
-  return { mounts: [...mounts.values()], env: mounting.env };
+  const all = [...mounts.values()];
+  const idmapped = all.filter(({ source }) => !source.startsWith(`${dir}/`)).map(({ target }) => target);
+  return { mounts: all, idmapped, env: mounting.env };
 }
 
 async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mount> | undefined> {
@@ -82,10 +88,14 @@ async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mo
   }
 }
 
-async function written(content: string | Uint8Array, access: Access, { inMemory }: Mounting): Promise<Partial<Mount>> {
+async function written(
+  content: string | Uint8Array,
+  access: Access,
+  { idMap, inMemory }: Mounting,
+): Promise<Partial<Mount>> {
   const source = await inMemory();
   await writeFile(source, content);
-  await setAccess(source, access);
+  await setAccess(source, withHostOwner(idMap, access));
   return { source, readOnly: true };
 }
 
@@ -107,7 +117,7 @@ async function secret(
 
 async function sshSocket(
   { access, id, isRequired, target }: MountOf<"ssh">,
-  { env, held, inMemory, job }: Mounting,
+  { env, held, idMap, inMemory, job }: Mounting,
 ): Promise<Partial<Mount> | undefined> {
   const agent = await job.request.ssh?.(id, job.signal);
   if (agent === undefined && isRequired)
@@ -115,7 +125,7 @@ async function sshSocket(
   if (agent === undefined) return undefined;
   const source = await inMemory();
   held.use(await serveAgent(agent, source, job));
-  await setAccess(source, access);
+  await setAccess(source, withHostOwner(idMap, access));
   // The first agent takes precedence.
   env.unshift(`SSH_AUTH_SOCK=${target}`);
   return { source };

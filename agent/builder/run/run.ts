@@ -4,6 +4,7 @@ import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { USERNS_HOST } from "../../../proto/model/task/userns.ts";
 import { logFailure } from "../../engine/errors.ts";
 import { longId } from "../../engine/deps.ts";
 import type { EngineContainer } from "../../engine/types.ts";
@@ -32,7 +33,8 @@ interface RunRequest {
 export async function* runStep(job: Job, { inputs, onto, platform, run, shown }: RunRequest): LayerTar {
   const { engine, random, request, signal, workers } = job;
   await using held = new AsyncDisposableStack();
-  const mounted = await mountAll(job, { mounts: run.mounts, inputs, held });
+  const idMap = run.isInsecure ? undefined : engine.defaultIdMap();
+  const mounted = await mountAll(job, { mounts: run.mounts, inputs, held, idMap });
   const layers = onto.layers.length > 0 ? onto.layers : [await job.newDirectory()];
   const proxies = [...(request.args ?? [])]
     .filter(([name]) => PROXY_ARG.test(name))
@@ -88,7 +90,11 @@ function hostnameOf({ args }: BuildRequest): string {
 
 function configOf(
   { request }: Job,
-  { image, mounted: { mounts }, run }: { readonly run: Run; readonly mounted: Mounted; readonly image: string },
+  {
+    image,
+    mounted: { idmapped, mounts },
+    run,
+  }: { readonly run: Run; readonly mounted: Mounted; readonly image: string },
 ): ContainerConfig {
   const {
     cgroupParent = "",
@@ -105,12 +111,15 @@ function configOf(
       ...{ image, mounts, ulimits, args: run.words, user: run.user, dir: run.dir, logDriver: "none" },
       hostname: hostnameOf(request),
       hosts: lines,
+      // The entitlement security.insecure grants the host's root.
+      usernsMode: run.isInsecure ? USERNS_HOST : "",
     },
     limits: { memoryBytes },
     options: {
       cgroupParent,
       shmBytes,
       privileged: run.isInsecure,
+      idmappedBinds: idmapped,
       tmpfsOptions: Object.fromEntries(tmpfs.map(({ target }) => [target, "exec"])),
     },
     networkMode: run.network === "default" ? network : run.network,

@@ -10,16 +10,19 @@ import { systemMounts } from "./system-mounts.ts";
 /** The source of a volume is its directory. That of an image is a directory on which to mount its `layers`. */
 export interface ResolvedMount extends Mount {
   readonly layers?: readonly string[];
+  /** A volume that is a bind mount of a directory on the host. */
+  readonly isHostDirectory?: boolean;
 }
 
 const TMPFS_MODE = 0o1777;
 
 /** Returns all mounts, parents first. A requested mount replaces a standard one with the same target. */
 export function specMounts(
-  request: Pick<ContainerRequest, "joins" | "options" | "spec">,
+  request: Pick<ContainerRequest, "idMap" | "joins" | "options" | "spec">,
   etcFiles: readonly { readonly target: string; readonly source: string }[],
 ): readonly SpecMount[] {
   const container = request.spec;
+  const hasUserns = request.idMap !== undefined;
   const requested = new Map<string, SpecMount>();
   for (const mount of container.mounts) {
     const destination = checkTarget(mount.target);
@@ -31,12 +34,15 @@ export function specMounts(
       destination,
       mount.type === Mount_Type.TMPFS
         ? tmpfs(mount, destination, [...mount.tmpfsOptions, ...further.split(",")])
-        : bind(mount, destination),
+        : mappedIf(
+            hasUserns && (isNodeData(mount) || request.options.idmappedBinds.includes(mount.target)),
+            bind(mount, destination),
+          ),
     );
   }
   const etc = etcFiles.map(({ target, source }): SpecMount => {
     const options = ["rbind", "rprivate", ...(container.readOnly ? ["ro"] : [])];
-    return { destination: target, type: "bind", source, options };
+    return mappedIf(hasUserns, { destination: target, type: "bind", source, options });
   });
   const standard = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
   const own = [...requested.values()].map((mount) => withoutHostPropagation(mount, standard));
@@ -46,18 +52,33 @@ export function specMounts(
   return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 
+/**
+ * Only these are idmapped. Through an idmapped bind of a host directory, the container's root would act as the host's
+ * root there, and could leave setuid programs for the host's users.
+ */
+function isNodeData({ isHostDirectory, type }: ResolvedMount): boolean {
+  return type === Mount_Type.VOLUME && isHostDirectory !== true;
+}
+
+function mappedIf(isMapped: boolean, mount: SpecMount): SpecMount {
+  return isMapped ? { ...mount, options: [...(mount.options ?? []), "idmap"] } : mount;
+}
+
 /** A bind on /dev brings its own pts, shm and mqueue. The shared memory of another container is still mounted. */
 function isNewInDev({ destination, type }: SpecMount): boolean {
   return destination.startsWith("/dev/") && type !== "borrowed";
 }
 
 /** The mounts for accessing the files of a stopped container, parents first. */
-export function stoppedMounts(mounts: readonly ResolvedMount[]): readonly SpecMount[] {
+export function stoppedMounts(
+  mounts: readonly ResolvedMount[],
+  { hasUserns }: { readonly hasUserns: boolean },
+): readonly SpecMount[] {
   return mounts
     .map((mount) =>
       mount.type === Mount_Type.TMPFS
         ? tmpfs(mount, checkTarget(mount.target), [])
-        : bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)),
+        : mappedIf(hasUserns && isNodeData(mount), bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target))),
     )
     .sort((a, b) => depth(a.destination) - depth(b.destination));
 }

@@ -10,10 +10,12 @@ import {
   containerCapabilities,
   defaultSeccomp,
   readSeccompProfile,
+  specMappings,
 } from "../../../native/index.ts";
 import type { MachineOptions } from "../../../proto/gen/containers.ts";
 import type { Ulimit } from "../../../proto/gen/specs.ts";
 import type { ContainerRequest, JoinedContainer } from "../request.ts";
+import { checkUserNamespace } from "../userns/conflicts.ts";
 import { type HostDevice, specDeviceRules, specDevices } from "./devices.ts";
 import { cgroupParentOf, specResources, specSysctls } from "./limits.ts";
 import { specMounts, specPropagation, withDefaultPropagation } from "./mounts.ts";
@@ -72,6 +74,7 @@ export function runtimeSpec(written: RuntimeSpecRequest): RuntimeSpec {
   const mounts = written.request.spec.mounts.map((mount) => withDefaultPropagation(mount, written.dir));
   const input = { ...written, request: { ...written.request, spec: { ...written.request.spec, mounts } } };
   const { defaultUlimits, dir, hostname, request } = input;
+  checkUserNamespace(request, { onHostNetwork: input.onHostNetwork && request.isOfBuild !== true });
   const { annotations, joins, options, size, spec: container } = request;
   const capabilities = containerCapabilities(
     options.privileged ? { add: ["ALL"], drop: [] } : { add: container.capabilityAdd, drop: container.capabilityDrop },
@@ -102,11 +105,12 @@ export function runtimeSpec(written: RuntimeSpecRequest): RuntimeSpec {
 
 function specLinux(input: RuntimeSpecRequest, capabilities: readonly string[]): SpecLinux {
   const { cgroupParent, devices = [], maskedPaths, request } = input;
-  const { id, options, spec } = request;
+  const { id, idMap, options, spec } = request;
   const propagation = specPropagation(spec.mounts);
   const isMasked = !options.privileged && !options.unmasked;
   return {
     namespaces: specNamespaces(input),
+    ...(idMap && specMappings(idMap)),
     cgroupsPath: posix.join(cgroupParentOf(options, cgroupParent), id),
     resources: { ...specResources(request), devices: specDeviceRules(options, devices) },
     sysctl: specSysctls(request, input),
@@ -118,12 +122,15 @@ function specLinux(input: RuntimeSpecRequest, capabilities: readonly string[]): 
 }
 
 /** A namespace that is not listed is shared with the host. */
-function specNamespaces({ onHostNetwork, request: { joins, options } }: RuntimeSpecRequest): SpecLinux["namespaces"] {
+function specNamespaces({ onHostNetwork, request }: RuntimeSpecRequest): SpecLinux["namespaces"] {
+  const { idMap, joins, options } = request;
   const of = (type: NamespaceType, mode: string, other?: JoinedContainer): SpecLinux["namespaces"] => {
     if (other !== undefined) return [{ type, path: `/proc/${other.pid}/ns/${type === "network" ? "net" : type}` }];
     return mode === "host" ? [] : [{ type }];
   };
   return [
+    // Capabilities apply only to the namespaces that the user namespace owns, so it is shared along with them.
+    ...(idMap === undefined ? [] : of("user", "", joins?.network ?? joins?.ipc ?? joins?.pid)),
     ...of("pid", options.pid, joins?.pid),
     ...of("network", onHostNetwork ? "host" : "", joins?.network),
     { type: "mount" },

@@ -62,7 +62,7 @@ export class ContainerFiles {
   recover(find: (id: string) => EngineContainer, signal: AbortSignal): Promise<void> {
     return this.#notes.recover(async ({ containerId, path }) => {
       await using root = await this.#roots.open(find(containerId), signal);
-      await using job = this.#workers.run("removeDraft", { root: root.whole, note: path });
+      await using job = this.#workers.run("removeDraft", { root: root.whole, idMap: root.idMap, note: path });
       await job.next();
     }, signal);
   }
@@ -105,7 +105,14 @@ export class ContainerFiles {
     const failed = explain(container, path);
     await using root = await this.#roots.open(container, signal);
     const note = await this.#notes.pathFor(container.id);
-    await using job = this.#workers.run("unpack", { root: root.whole, path, user, keepsKinds, note });
+    await using job = this.#workers.run("unpack", {
+      root: root.whole,
+      idMap: root.idMap,
+      path,
+      user,
+      keepsKinds,
+      note,
+    });
     await job.next().catch(failed);
     for await (const piece of joined(decompress(withSenderTimeout(tar, this.#clock, signal)))) {
       signal.throwIfAborted();
@@ -141,8 +148,8 @@ export class ContainerFiles {
   ): AsyncGenerator<Uint8Array, void> {
     await using root = await this.#roots.open(container, signal);
     container.publish(path === undefined ? "export" : "archive-path");
-    if (path === undefined) yield* this.#workers.run("packRoot", { root: root.bare });
-    else yield* this.#workers.run("pack", { root: root.whole, path });
+    if (path === undefined) yield* this.#workers.run("packRoot", { root: root.bare, idMap: root.idMap });
+    else yield* this.#workers.run("pack", { root: root.whole, idMap: root.idMap, path });
     checkFilesExist(container);
   }
 

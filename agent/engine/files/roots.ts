@@ -3,16 +3,16 @@
 
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
-import { type RootView, viewRunning, viewStopped } from "../../../native/index.ts";
+import { type IdMap, type RootView, viewRunning, viewStopped } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
-import { type ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
+import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { checkBindSource } from "../../container/prepare.ts";
 import { stoppedMounts } from "../../container/spec/mounts.ts";
 import { ETC_FILES } from "../../container/spec/spec.ts";
-import type { EngineContainer, HeldContainer } from "../types.ts";
+import type { ContainerView, EngineContainer, HeldContainer } from "../types.ts";
 
-export type OpenRoot = Omit<RootView, "close"> & AsyncDisposable;
+export type OpenRoot = Omit<RootView, "close"> & { readonly idMap: IdMap | undefined } & AsyncDisposable;
 
 export class Roots {
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class Roots {
     try {
       const shared = await this.#lock.run(id, async () => {
         const found = this.#open.get(id) ?? {
-          view: await this.#view(held, container.view().config.container, signal),
+          view: await this.#view(held, container.view(), signal),
           users: 0,
         };
         found.users++;
@@ -51,7 +51,7 @@ export class Roots {
           await held.release();
         }
       };
-      return { bare, whole, [Symbol.asyncDispose]: close };
+      return { bare, whole, idMap: container.view().idMap, [Symbol.asyncDispose]: close };
     } catch (error) {
       await held.release();
       throw error;
@@ -60,7 +60,7 @@ export class Roots {
 
   async #view(
     { dir, image, mounts, running }: HeldContainer,
-    spec: ContainerSpec,
+    { config: { container: spec }, idMap }: ContainerView,
     signal: AbortSignal,
   ): Promise<RootView> {
     if (running !== undefined) {
@@ -73,15 +73,18 @@ export class Roots {
     }
     for (const mount of mounts) await checkBindSource(mount);
     const etc = ETC_FILES.map(([target, name]) =>
-      Mount.create({ target, source: join(dir, name), readOnly: spec.readOnly }),
+      Mount.create({ type: Mount_Type.VOLUME, target, source: join(dir, name), readOnly: spec.readOnly }),
     );
-    const all = stoppedMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
+    const all = stoppedMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts], {
+      hasUserns: idMap !== undefined,
+    });
     const root = {
       dir,
       layers: image.layers,
       mounts: all,
       workingDir: posix.resolve("/", spec.dir),
       isReadOnly: spec.readOnly,
+      idMap,
     };
     return viewStopped(root, this.#clock, signal);
   }

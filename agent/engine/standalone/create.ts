@@ -15,11 +15,13 @@ import { checkBindSource } from "../../container/prepare.ts";
 import { bindsDockerSocket } from "../../container/node-names.ts";
 import type { ContainerImage } from "../../container/deps.ts";
 import { specMounts } from "../../container/spec/mounts.ts";
+import { checkUserNamespace } from "../../container/userns/conflicts.ts";
+import { idMapFor } from "../../container/userns/node.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
 import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { type EngineDeps, longId } from "../deps.ts";
-import type { CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
+import type { ContainerView, CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
 import { countImages, withImageIds } from "./images.ts";
 import { registerContainer } from "./register.ts";
 import { withInitialNetworks } from "./networks.ts";
@@ -51,8 +53,10 @@ export async function createStandalone(
     config: configOf(deps, { id, image, mounts, request }),
     isOfBuild: request.owner === "build",
     networkNames: {},
+    idMap: idMapFor(request.config.container?.usernsMode ?? "", deps.userns),
   };
   checkConfig(requested.config);
+  checkNamespaces(deps, requested);
   directory.claimName(requested);
   countImages(deps, requested, 1);
   try {
@@ -101,6 +105,17 @@ function configOf(
     networkMode: byId(config.networkMode || "bridge"),
     options: { ...config.options, pid: byId(config.options.pid), ipc: byId(config.options.ipc) },
   };
+}
+
+/** The start checks this again, but by then the user would have a container that can never run. */
+function checkNamespaces({ directory }: EngineDeps, { config, idMap, isOfBuild }: Stored): void {
+  const { container: spec, networkMode, options } = config;
+  const peer = (mode: string): ContainerView | undefined => {
+    const ref = peerOf(mode);
+    return ref === undefined ? undefined : directory.find(ref).view();
+  };
+  const joins = { network: peer(networkMode), pid: peer(options.pid), ipc: peer(options.ipc) };
+  checkUserNamespace({ idMap, joins, options, spec }, { onHostNetwork: networkMode === "host" && !isOfBuild });
 }
 
 function sharedHostname(

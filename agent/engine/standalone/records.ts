@@ -3,6 +3,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { IdMap } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
@@ -10,6 +11,7 @@ import { RestartRule_Condition, StoredContainer, StoredState } from "../../../pr
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { normalizeConfig } from "../config.ts";
 import type { NormalizedConfig } from "../types.ts";
+import { readIdMap, withStoredIdMap } from "./stored-id-map.ts";
 
 const CONTAINER_FILE = "container.pb";
 /** Replaces CONTAINER_FILE for an ephemeral container, and is not synced. */
@@ -20,6 +22,8 @@ export const REMOVED_SUFFIX = ".gone";
 
 export interface Stored extends StoredContainer {
   readonly config: NormalizedConfig;
+  /** The range of its user namespace, if it has one. It never changes. */
+  readonly idMap?: IdMap | undefined;
 }
 
 export interface Records {
@@ -39,7 +43,7 @@ export function hasRestartPolicy({ config }: Stored): boolean {
 export function writeStored(dir: string, stored: Stored): Promise<void> {
   return replace(
     join(dir, isPersistent(stored) ? CONTAINER_FILE : EPHEMERAL_FILE),
-    StoredContainer.encode(stored).finish(),
+    StoredContainer.encode({ ...stored, config: withStoredIdMap(stored.config, stored.idMap) }).finish(),
     isPersistent(stored),
   );
 }
@@ -56,7 +60,7 @@ export function readRecords(dir: string): Records | undefined {
   const stored = read(join(dir, CONTAINER_FILE), StoredContainer) ?? read(join(dir, EPHEMERAL_FILE), StoredContainer);
   if (stored?.config === undefined) return undefined;
   const state = read(join(dir, STATE_FILE), StoredState) ?? StoredState.create();
-  return { stored: { ...stored, config: normalizeConfig(stored.config) }, state };
+  return { stored: { ...stored, ...readIdMap(normalizeConfig(stored.config)) }, state };
 }
 
 /** For a directory with unreadable records. It can be deleted if the container never ran or was ephemeral. */

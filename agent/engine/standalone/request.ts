@@ -9,7 +9,7 @@ import type { EngineDeps } from "../deps.ts";
 import { type Stored, isPersistent } from "./records.ts";
 
 export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
-  const { id } = stored;
+  const { id, idMap, isOfBuild } = stored;
   const { container, limits, networkMode, options } = stored.config;
   // The config is already merged, so an empty entrypoint means none, not the image's.
   const command = container.command.length === 0 ? [""] : container.command;
@@ -23,6 +23,8 @@ export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
     variables: {},
     annotations: {},
     network: networkRequestOf(stored),
+    idMap,
+    isOfBuild,
     isLasting: isPersistent(stored),
     joins: { network: peer(deps, networkMode), pid: peer(deps, options.pid), ipc: peer(deps, options.ipc) },
   };
@@ -37,7 +39,7 @@ export function networkRequestOf({ config, name }: Stored): NetworkRequest {
 function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {
   const ref = peerOf(mode);
   if (ref === undefined) return undefined;
-  const { dir, name, state } = directory.find(ref).view();
-  if (state.pid !== 0) return { pid: state.pid, dir };
+  const { dir, idMap, name, state } = directory.find(ref).view();
+  if (state.pid !== 0) return { pid: state.pid, dir, idMap };
   throw conflict(`cannot join a namespace of a non running container: container ${name} is ${state.status}`);
 }

@@ -5,12 +5,13 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { detachTmpfs, mountPrivateTmpfs } from "../../../native/index.ts";
+import { detachTmpfs, mountPrivateTmpfs, withHostOwner } from "../../../native/index.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import type { ContainerRequest } from "../../container/request.ts";
+import { idMapFor } from "../../container/userns/node.ts";
 import type { TaskDeps } from "../deps.ts";
 import { requestOf } from "../request.ts";
 import { type TaskFile, filesOf } from "./contents.ts";
@@ -37,8 +38,9 @@ export class TaskFiles {
 
   /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
   async provide<T>(task: NormalizedTask, { make, report }: Making<T>, signal: AbortSignal): Promise<T> {
-    const { node, runDir } = this.#deps;
-    const request = requestOf(task, node);
+    const { node, runDir, userns } = this.#deps;
+    const idMap = idMapFor(task.spec.container.usernsMode, userns);
+    const request = { ...requestOf(task, node), idMap };
     const { id, spec } = request;
     if (fileReferences(spec).length === 0) return make(request);
     return this.#slots.run(async () => {
@@ -48,7 +50,9 @@ export class TaskFiles {
       try {
         mountPrivateTmpfs(dir);
         const mounts = [...spec.mounts];
-        for (const [index, file] of files.entries()) mounts.push(await writeTaskFile(join(dir, String(index)), file));
+        // A tmpfs cannot be idmapped before Linux 6.3, so the files get the host's IDs.
+        for (const [index, file] of files.entries())
+          mounts.push(await writeTaskFile(join(dir, String(index)), withHostOwner(idMap, file)));
         return await make({ ...request, spec: { ...spec, mounts } });
       } finally {
         await removeTmpfs(dir);

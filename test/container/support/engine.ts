@@ -13,7 +13,7 @@ import {
 } from "../../../agent/index.ts";
 import type { ContainerImage } from "../../../agent/container/deps.ts";
 import type { ContainerLogs, ContainerLogsOptions } from "../../../agent/container/logs/logs.ts";
-import { openContainerRuntime } from "../../../native/index.ts";
+import { defaultShimPath, openContainerRuntime } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
@@ -52,7 +52,9 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-interface Surroundings extends Pick<EngineOptions, "dockerPaths">, Partial<Pick<ContainerLogsOptions, "isMember">> {
+interface Surroundings
+  extends Pick<EngineOptions, "dockerPaths" | "userns">, Partial<Pick<ContainerLogsOptions, "isMember">> {
+  readonly shimPath?: string;
   /** Returns further images by name or ID. */
   readonly find?: (ref: string) => ContainerImage | undefined;
 }
@@ -61,7 +63,7 @@ interface Surroundings extends Pick<EngineOptions, "dockerPaths">, Partial<Pick<
 export async function openEngine(
   bed: TestBed,
   state: string,
-  { dockerPaths, find, ...logOptions }: Surroundings = {},
+  { dockerPaths, find, shimPath = defaultShimPath(), userns, ...logOptions }: Surroundings = {},
 ): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
@@ -69,7 +71,8 @@ export async function openEngine(
   const logs = openLogs(join(bed.base, state), stopping.signal, logOptions);
   const engine = new ContainerEngine({
     ...{ clock, dockerPaths, logger, network, random, volumes },
-    runtime: openContainerRuntime({ clock }),
+    runtime: openContainerRuntime({ clock, shimPath }),
+    ...(userns && { userns }),
     images: { provide: () => Promise.resolve(image) },
     image: (ref) => Promise.resolve(find?.(ref) ?? image),
     compose: createPreparer({}),

@@ -81,7 +81,7 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--sysctl <map>", "Sysctls", "Sysctl options", PAIRS],
   ["--tmpfs <list>", "Tmpfs", "Mount a tmpfs directory", { many: tmpfs }],
   ["--ulimit <ulimit>", "Ulimits", "Ulimit options", each(ulimit)],
-  ["--userns <string>", "UsernsMode", "User namespace to use"],
+  ["--userns <string>", "UsernsMode", 'User namespace to use ("private", "host") (default: the node\'s)'],
   ["--uts <string>", "UTSMode", "UTS namespace to use"],
   ["--volume-driver <string>", "VolumeDriver", "Driver for the container's volumes"],
   ["--volumes-from <list>", "VolumesFrom", "Mount the volumes of other containers", TEXTS],

@@ -71,6 +71,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
       ...BUILT_IN.Plugins,
       Volume: [...BUILT_IN.Plugins.Volume, ...((await components.volumes.plugins?.drivers()) ?? [])],
     },
+    ...(options.usernsRemap !== undefined && { SecurityOptions: [...BUILT_IN.SecurityOptions, "name=userns"] }),
     ...(await limitsJson(node)),
     // The addresses of mirrors and proxies can hold credentials.
     ...(limitedUser(request) === undefined && registriesJson(components.registries.options)),

@@ -60,7 +60,7 @@ function isolationJson({ container, options }: CreateRequest["config"]): JsonObj
     IpcMode: options.ipc || "private",
     PidMode: options.pid,
     UTSMode: options.uts,
-    UsernsMode: "",
+    UsernsMode: container.usernsMode,
     Cgroup: "",
     CgroupParent: options.cgroupParent,
     OomScoreAdj: container.oomScoreAdj ?? 0,

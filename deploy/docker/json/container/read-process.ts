@@ -6,6 +6,7 @@ import { signalNumber } from "../../../../proto/base/signals.ts";
 import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { ContainerSpec, HealthConfig, Ulimit } from "../../../../proto/gen/specs.ts";
 import { checkUlimit } from "../../../../proto/model/task/ulimit.ts";
+import { USERNS_MODES } from "../../../../proto/model/task/userns.ts";
 import type { Fields } from "../fields.ts";
 
 /** The longest delay that a timer supports, about 24 days. */
@@ -31,9 +32,16 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
     capabilityAdd: readCapabilities(host, "CapAdd"),
     capabilityDrop: readCapabilities(host, "CapDrop"),
     ulimits: host.objects("Ulimits").map(readUlimit),
+    usernsMode: readUsernsMode(host),
     init: host.boolean("Init"),
     oomScoreAdj: host.integer("OomScoreAdj", { min: -1_000, max: 1_000 }) || undefined,
   };
+}
+
+function readUsernsMode(host: Fields): string {
+  const mode = host.string("UsernsMode");
+  if (!USERNS_MODES.includes(mode)) throw host.invalid("UsernsMode", `"${mode}" is not one of private, host`);
+  return mode;
 }
 
 export function readSignal(text: string): number {

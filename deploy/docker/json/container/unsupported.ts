@@ -9,7 +9,6 @@ export const RUNTIME = "tsswarm";
 /** The accepted values of each field, and the reason for rejecting others. */
 const REJECTED: readonly (readonly [key: string, harmless: readonly string[], reason: string])[] = [
   ["Runtime", [RUNTIME, "runc", "io.containerd.runc.v2"], "tsswarm uses only its own runtime"],
-  ["UsernsMode", ["host"], "containers do not run in a user namespace"],
   ["Isolation", ["default"], "it is only for Windows"],
   ["Cgroup", [], "every container has its own cgroup"],
 ];

@@ -9,6 +9,7 @@ import { fc } from "../../../support/fast-check.ts";
 import { FRAME } from "../../../../native/container/frames.ts";
 import { PLAN_OP, PlanWriter } from "../../../../native/container/plan-records.ts";
 import { type PlanOptions, compileExecPlan, compilePlan } from "../../../../native/container/plan.ts";
+import { specMappings } from "../../../../native/container/plan-userns.ts";
 import type { RuntimeSpec } from "../../../../native/container/runtime-spec.ts";
 
 interface PlanRecord {
@@ -164,6 +165,32 @@ test("privileges, limits and settings reach the shim as numbers", () => {
   ]);
 });
 
+test("a user namespace turns the IDs in mounts, devices and sysctls into the host's", () => {
+  const linux: RuntimeSpec["linux"] = {
+    ...SPEC.linux,
+    ...specMappings({ uid: 100_000, gid: 200_000, size: 65_536 }),
+    namespaces: [{ type: "mount" }, { type: "user", path: "/proc/7/ns/user" }],
+    devices: [{ path: "/dev/x", type: "c", major: 1, minor: 2, gid: 44 }],
+    sysctl: { "net.ipv4.ping_group_range": "5 2147483647" },
+  };
+  const tmpfs = (...list: string[]): RuntimeSpec["mounts"] => [{ destination: "/t", type: "tmpfs", options: list }];
+  const mounts = [...tmpfs("uid=1", "gid=2"), { destination: "/v", source: "/s", options: ["bind", "idmap"] }];
+  const records = readPlan(compilePlan(options({ linux, mounts })));
+  const last = (wanted: string): string | undefined => records.findLast(({ op }) => op === wanted)?.fields.join(" ");
+  assert.deepEqual(["NAMESPACES", "USERNS", "MOUNT", "BIND", "DEVICE", "SYSCTL", "USER"].map(last), [
+    String(0x20000),
+    "100000 200000 65536 /proc/7/ns/user",
+    "tmpfs tmpfs /t 0 uid=100001 gid=200002",
+    `/s /v ${0x100000} 0 0`,
+    `/dev/x ${0o20666} 1 2 100000 200044`,
+    "net/ipv4/ping_group_range 200005 265535",
+    "5:6",
+  ]);
+  assert.throws(() => compilePlan(options({ linux, mounts: tmpfs("uid=65536") })), /outside the user namespace/);
+  assert.throws(() => compilePlan(options({ linux, mounts: tmpfs("uid=0x0") })), /must be a decimal number/);
+  assert.throws(() => compilePlan(options({ linux, hooks: { createContainer: [] } })), /hooks.*--userns host/);
+});
+
 test("rejects features that the shim does not support, with a message", () => {
   const refused = (change: Partial<RuntimeSpec>, says: RegExp): void =>
     assert.throws(() => compilePlan(options(change)), { code: "InvalidArgument", message: says });
@@ -171,7 +198,7 @@ test("rejects features that the shim does not support, with a message", () => {
     return { linux: { ...SPEC.linux, namespaces: list } };
   };
   refused(namespaces({ type: "pid" }), /its own mount namespace/);
-  refused(namespaces({ type: "mount" }, { type: "user" }), /user namespaces/);
+  refused(namespaces({ type: "mount" }, { type: "user" }), /a user namespace needs one range/);
   refused(namespaces({ type: "mount", path: "/p" }), /cannot join the mount namespace \/p/);
   refused({ mounts: [{ destination: "x", type: "tmpfs" }] }, /"x" is not an absolute path/);
   refused({ mounts: [{ destination: "/x", type: "bind", source: "rel" }] }, /source with an absolute path/);
