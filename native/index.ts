@@ -79,4 +79,4 @@ export { signalProcess, signalSupervisor, startSupervisor, supervisorPid } from 
 export type * from "./wireguard/types.ts";
 export { kernelWireguard } from "./wireguard/kernel.ts";
 export { generateWireguardKey, isWireguardKey, wireguardPublicKey } from "./wireguard/keys.ts";
-export { WireguardGo, findWireguardGo, stopWireguardGo } from "./wireguard/wireguard-go.ts";
+export { WireguardGo, findWireguardGo, stopWireguardGo, wireguardGoDir } from "./wireguard/wireguard-go.ts";

@@ -23,6 +23,7 @@ import {
   dumpTables,
   tablesOf,
 } from "./network/nftables.ts";
+import { findWireguardGo } from "./wireguard/wireguard-go.ts";
 
 export interface KernelCheck {
   /** For example, "overlayfs". */
@@ -57,6 +58,7 @@ export async function checkKernel(
   );
   checks.push(
     { ...runCheck("macvlan", macvlan), optional: true },
+    { ...runCheck("wireguard", wireguard), optional: true },
     { ...runCheck("firewall", firewall), optional: true },
     { ...runCheck("bridge filter", bridgeFilter), optional: true },
   );
@@ -167,6 +169,16 @@ function macvlan(): string {
   if (errno === 0) return "supported";
   throw missing(
     `cannot create macvlan devices (${errnoName(errno)}), which macvlan networks need; load the module with: modprobe macvlan`,
+  );
+}
+
+function wireguard(): string {
+  const errno = inTempNetworkNamespace(() => probeLink("wireguard"));
+  if (errno === 0) return "supported";
+  const program = findWireguardGo();
+  if (program !== undefined) return `not in the kernel; encrypted networks use ${program}, which is slower`;
+  throw missing(
+    `cannot create wireguard devices (${errnoName(errno)}), which encrypted networks need; load the module with: modprobe wireguard, or install wireguard-go`,
   );
 }
 

@@ -4,6 +4,7 @@
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
+import { OVERLAY_DRIVER } from "../../proto/model/network/driver.ts";
 import type { NetworkComponent, NetworkTable, StopOptions, TableChanges, NetworkSandbox } from "./component.ts";
 
 export interface NetworkComponentsOptions {
@@ -17,6 +18,8 @@ export class NetworkComponents {
   readonly attached: Map<string, NetworkSandbox> = new Map();
   readonly #options: NetworkComponentsOptions;
   #self: NodeEntry | undefined;
+  /** The node entry that the components were created for. */
+  #basis: NodeEntry | undefined;
   #parts: readonly NetworkComponent[] = [];
 
   constructor(options: NetworkComponentsOptions) {
@@ -27,7 +30,7 @@ export class NetworkComponents {
     return this.#parts;
   }
 
-  /** The node entry that the components were created for, if any. */
+  /** This node's entry, once the components exist. */
   get self(): NodeEntry | undefined {
     return this.#self;
   }
@@ -55,14 +58,15 @@ export class NetworkComponents {
   async stop(options: StopOptions, signal: AbortSignal): Promise<void> {
     for (const part of this.#parts.toReversed()) await part.stop(options, signal);
     this.#parts = [];
-    this.#self = undefined;
+    this.#self = this.#basis = undefined;
   }
 
   /** Returns whether the kernel and DNS now reflect the table. */
   async follow(self: NodeEntry | undefined, changes: TableChanges, signal: AbortSignal): Promise<boolean> {
     if (self === undefined || self.dataPathAddr === "") return false;
-    const isNew = this.#self === undefined || !sameNode(this.#self, self);
+    const isNew = this.#basis === undefined || !sameNode(this.#basis, self, this.#options.table());
     if (isNew) await this.stop({ remove: true, isReplaced: true }, signal);
+    this.#self = self;
     let followed = true;
     for (const part of isNew ? this.#make(self) : this.#parts) {
       try {
@@ -96,7 +100,7 @@ export class NetworkComponents {
   }
 
   #make(self: NodeEntry): readonly NetworkComponent[] {
-    this.#self = self;
+    this.#basis = self;
     this.#parts = this.#options.make(self);
     return this.#parts;
   }
@@ -107,9 +111,15 @@ export class NetworkComponents {
   }
 }
 
-function sameNode(a: NodeEntry, b: NodeEntry): boolean {
+/** Whether no network sends from the data path address, which can change at any time behind NAT. */
+function isAllEncrypted({ networks }: NetworkTable): boolean {
+  const overlays = [...networks.values()].filter(({ driver }) => driver === OVERLAY_DRIVER);
+  return overlays.length > 0 && overlays.every(({ encrypted }) => encrypted);
+}
+
+function sameNode(a: NodeEntry, b: NodeEntry, table: NetworkTable): boolean {
   return (
-    a.dataPathAddr === b.dataPathAddr &&
+    (a.dataPathAddr === b.dataPathAddr || isAllEncrypted(table)) &&
     a.dataPathPort === b.dataPathPort &&
     a.ingressAddresses.join() === b.ingressAddresses.join()
   );

@@ -7,7 +7,7 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { NetworkWorker, VolumeTool, openCgroups } from "../../native/index.ts";
+import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
 import { LAB_NETWORK, type Lab, type LabNode, labNodePaths } from "./lab.ts";
@@ -95,6 +95,8 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
     group?.kill();
     return [...own, ...(group?.procs() ?? []).filter((pid) => isRunning(pid))];
   }, node);
+  // Its socket is outside the run directory.
+  await stopWireguardGo(wireguardGoDir(runDir), systemClock, AbortSignal.timeout(GONE_WITHIN_MS));
   await unpinNamespaces(runDir);
   await unmountAll(runDir);
   await unmountAll(join(stateDir, "volumes"));

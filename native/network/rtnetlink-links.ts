@@ -16,7 +16,7 @@ import {
 import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const RTM_NEWLINK = 16;
-const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, LINKINFO: 18, NET_NS_PID: 19 } as const;
+const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, LINKINFO: 18, NET_NS_PID: 19, LINK_NETNSID: 37 } as const;
 const LINKINFO = { KIND: 1, DATA: 2 } as const;
 const VXLAN = { ID: 1, LOCAL: 4, LEARNING: 7, PROXY: 11, PORT: 15, LOCAL6: 17 } as const;
 const VETH_PEER = 1;
@@ -174,6 +174,15 @@ export function vxlansOf(messages: readonly ReceivedMessage[]): readonly KnownVx
       port: data.get(VXLAN.PORT)?.readUInt16BE(0) ?? 0,
     };
   });
+}
+
+/**
+ * Parses, from a dumpLinks reply, the ID of the namespace that a link was created in, where a VXLAN device has its
+ * socket. Returns undefined if that is the link's own namespace.
+ */
+export function linkNamespaceOf(messages: readonly ReceivedMessage[], index: number): number | undefined {
+  const link = messages.find(({ type, payload }) => type === RTM_NEWLINK && payload.readInt32LE(4) === index);
+  return link && decodeAttributes(link.payload.subarray(LINK_HEADER_BYTES)).get(IFLA.LINK_NETNSID)?.readInt32LE(0);
 }
 
 export function setMtu(options: { readonly index: number; readonly mtu: number }): NetlinkMessage {

@@ -38,6 +38,11 @@ export function findWireguardGo(): string | undefined {
   return existsSync("/dev/net/tun") ? (findProgram("wireguard-go") ?? findProgram("wireguard")) : undefined;
 }
 
+/** Where the supervisor of a daemon's wireguard-go runs. */
+export function wireguardGoDir(runDir: string): string {
+  return join(runDir, "wireguard-go");
+}
+
 /** Stops the process that runs in `dir`, if any, which deletes its device. */
 export async function stopWireguardGo(dir: string, clock: Clock, signal: AbortSignal): Promise<void> {
   const what = "stopping wireguard-go";

@@ -5,11 +5,10 @@ import {
   nftables,
   nftablesSets,
   rtnetlink,
-  rtnetlinkLinks,
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { type VxlanSettings, sameVxlan } from "../overlay/vxlan-device.ts";
+import { type VxlanSettings, findVxlanDevice, sameVxlan } from "../overlay/vxlan-device.ts";
 import { type MeshConstants, type SpaceConstants, hostSettings, ingressSettings } from "./static-config.ts";
 import { type MeshEntry, entryText } from "./entries.ts";
 import { EGRESS_TABLE, INGRESS_TABLE, type LocalTask, egressRules, ingressRules, localSets } from "./ingress-rules.ts";
@@ -68,7 +67,7 @@ async function deviceDrift(space: NamespaceClient, { devices, mtu, vxlan }: Desi
     host: rtnetlink.linksOf(await space.list("host", rtnetlink.dumpLinks())),
     ingress: rtnetlink.linksOf(inside),
   };
-  const known = rtnetlinkLinks.vxlansOf(inside).find(({ index }) => index === devices.vxlan);
+  const known = await findVxlanDevice(space, MESH.vxlan);
   const isSame = known !== undefined && sameVxlan(known, vxlan);
   const wanted = [
     { namespace: "host", name: MESH.hostDevice, index: devices.host },

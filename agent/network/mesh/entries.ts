@@ -18,8 +18,11 @@ export interface EntryChanges {
 export function entriesOf(plan: MeshPlan): ReadonlyMap<string, MeshEntry> {
   const hasV6 = plan.subnets.v6 !== undefined;
   const entries: MeshEntry[] = [];
-  for (const { address, linkLocal, mac, underlay } of plan.peers) {
-    entries.push({ kind: "forward", mac, underlay }, { kind: "neighbour", address, mac });
+  for (const { address, linkLocal, mac, tunnelAddress, underlay: clear } of plan.peers) {
+    // Without an FDB entry, packets for a node that has no tunnel are dropped.
+    const underlay = plan.encrypted === true ? tunnelAddress : clear;
+    if (underlay !== undefined) entries.push({ kind: "forward", mac, underlay });
+    entries.push({ kind: "neighbour", address, mac });
     if (hasV6) entries.push({ kind: "neighbour", address: linkLocal, mac });
   }
   for (const { address, peer } of plan.remotes) {

@@ -211,6 +211,21 @@ export function ingressMessages(options: IngressOptions, local: readonly LocalTa
   ];
 }
 
+/**
+ * Returns one transaction that drops all packets until `ingressMessages` recreates the table. While the routes through
+ * the VXLAN device are missing, connections to remote tasks would be reset, and replies would leave through the host.
+ */
+export function pauseMessages(): readonly Message[] {
+  const rule = { chain: "pause", comment: "the VXLAN device is being replaced", expressions: [verdict(VERDICT.DROP)] };
+  const base = { type: "filter", hook: HOOK.PREROUTING, priority: PRIORITY.RAW - 1 } as const;
+  return [
+    nftables.addTable(INGRESS_TABLE),
+    nftables.addBaseChain({ ...INGRESS_TABLE, chain: rule.chain }, base),
+    nftablesSets.flushChain({ ...INGRESS_TABLE, chain: rule.chain }),
+    asMessage(INGRESS_TABLE)(rule),
+  ];
+}
+
 export function egressRules(plan: MeshPlan): readonly TableRule[] {
   const { mask: bits, value } = markOf(plan);
   return [

@@ -16,7 +16,7 @@ import { type MeshVeth, MeshVeths } from "./veths.ts";
 import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "./static-config.ts";
 import { meshDrift, readKernelEntries } from "./drift.ts";
 import { type MeshEntry, entriesOf, entryChanges, entryText } from "./entries.ts";
-import { ingressMessages } from "./ingress-rules.ts";
+import { ingressMessages, pauseMessages } from "./ingress-rules.ts";
 import { deleteFlows } from "../flows/flow-table.ts";
 import { changedProtocols, staleFlows } from "./flows.ts";
 import { MESH } from "./constants.ts";
@@ -26,8 +26,15 @@ import { type Message, dropTable } from "../rule-helpers.ts";
 import { NamespaceClient } from "./namespace-client.ts";
 import { disableGroOnVethUplink } from "../overlay/vxlan-gro.ts";
 import type { Tunnel } from "../component.ts";
-import { type VxlanSettings, adoptVxlanDevice, createVxlanDevice } from "../overlay/vxlan-device.ts";
-import { type LocalDataPath, vxlanSource } from "../path/source-address.ts";
+import {
+  type VxlanSettings,
+  adoptVxlanDevice,
+  createVxlanDevice,
+  findVxlanDevice,
+  underlaySettings,
+} from "../overlay/vxlan-device.ts";
+import type { LocalDataPath } from "../path/source-address.ts";
+import { tunnelPath } from "../tunnel/access.ts";
 
 export interface MeshKernelOptions {
   readonly worker: NetworkWorker;
@@ -151,9 +158,10 @@ export class MeshKernel {
       await this.#space.ensure(where, rules.map(rtnetlinkRouting.addRule));
     }
     await this.#veths.adopt();
-    await this.#space.nft("ingress", ingressMessages({ plan, devices }, this.#veths.all));
+    await this.#veths.resize(this.#mtuOf(plan));
     this.#entries = await readKernelEntries(this.#space, devices.vxlan);
     await this.#writeEntries(devices, this.#wanted(plan));
+    await this.#space.nft("ingress", ingressMessages({ plan, devices }, this.#veths.all));
     await this.#space.nft("host", hostMessages(this.#hostOptions(plan, devices)));
     this.#built = { plan, devices };
     await this.#forgetFlows({ to: plan });
@@ -237,16 +245,13 @@ export class MeshKernel {
       await this.#space.route("ingress", [rtnetlinkLinks.makeVethPair({ mtu, here, there })]);
     }
     const wanted = await this.#vxlanOf(plan);
-    const known = rtnetlinkLinks.vxlansOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
-    const index = inside.get(MESH.vxlan)?.index;
-    const isThere = await adoptVxlanDevice(
-      this.#space,
-      known.find((each) => each.index === index),
-      wanted,
-    );
+    const known = await findVxlanDevice(this.#space, MESH.vxlan);
+    const isThere = await adoptVxlanDevice(this.#space, known, wanted);
     if (!isThere) {
+      if (known !== undefined) await this.#space.nft("ingress", pauseMessages());
       await this.#space.drop("ingress", [rtnetlink.deleteLink(MESH.vxlan)]);
-      await createVxlanDevice(this.#space, { network: "ingress", name: MESH.vxlan, mtu, ...wanted });
+      const tunnel = tunnelPath(this.#options.dir);
+      await createVxlanDevice(this.#space, { network: "ingress", tunnel, name: MESH.vxlan, mtu, ...wanted });
     }
     outside = await this.#links("host");
     inside = await this.#links("ingress");
@@ -256,7 +261,8 @@ export class MeshKernel {
       vxlan: inside.get(MESH.vxlan)?.index ?? missing(MESH.vxlan),
     };
     const { worker, dataPath } = this.#options;
-    if (!isThere) await disableGroOnVethUplink({ worker, path: this.#path, index: devices.vxlan, addr: dataPath.addr });
+    if (!isThere && !wanted.isTunnelled)
+      await disableGroOnVethUplink({ worker, path: this.#path, index: devices.vxlan, addr: dataPath.addr });
     await this.#space.route("host", [rtnetlinkLinks.setMtu({ index: devices.host, mtu })]);
     await this.#space.route(
       "ingress",
@@ -293,15 +299,14 @@ export class MeshKernel {
   }
 
   async #vxlanOf(plan: MeshPlan): Promise<VxlanSettings> {
-    const { dataPath, worker } = this.#options;
-    return { vni: plan.vni, mac: plan.self.mac, local: await vxlanSource(worker, dataPath), port: dataPath.port };
+    return { vni: plan.vni, mac: plan.self.mac, ...(await underlaySettings(this.#options, plan)) };
   }
 }
 
 /** Whether the plans differ only in tasks, ports and other nodes. */
 function sameFrame(a: MeshPlan, b: MeshPlan): boolean {
-  const frame = ({ self, subnets, mtu, vni, isIsolated }: MeshPlan): string =>
-    JSON.stringify([self, subnets, mtu, vni, isIsolated]);
+  const frame = ({ self, subnets, mtu, vni, isIsolated, encrypted }: MeshPlan): string =>
+    JSON.stringify([self, subnets, mtu, vni, isIsolated, encrypted]);
   return frame(a) === frame(b);
 }
 

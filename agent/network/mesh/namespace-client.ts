@@ -45,9 +45,14 @@ export class NamespaceClient {
     return this.#worker.act({ kind: "set", ...this.#locate(where), settings });
   }
 
-  /** Creates a link from the host namespace and places it in the pinned namespace. */
-  async makeInside(message: Message): Promise<void> {
-    await this.#worker.run([{ protocol: "route", into: this.#path, messages: [message] }]);
+  /**
+   * Creates a link from the host namespace, or from the one pinned at `from`, and places it in this client's. The
+   * namespace at `from` is created if necessary.
+   */
+  async makeInside(message: Message, from?: string): Promise<void> {
+    if (from !== undefined) await this.#worker.act({ kind: "pin", path: from });
+    const origin = from === undefined ? {} : { path: from };
+    await this.#worker.run([{ protocol: "route", ...origin, into: this.#path, messages: [message] }]);
   }
 
   async route(where: NamespaceRef, messages: readonly Message[]): Promise<void> {

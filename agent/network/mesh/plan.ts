@@ -8,6 +8,7 @@ import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/spec
 import { type ProtocolName, protocolName } from "../../../proto/model/network/port.ts";
 import type { NetworkTable } from "../component.ts";
 import { parseSubnet } from "../bridge/subnet.ts";
+import { tunnelAddressOf } from "../tunnel/access.ts";
 
 /** Addresses without prefix lengths. `v6` is absent if the network has no IPv6. */
 export interface AddressPair {
@@ -23,8 +24,10 @@ export interface MeshPeer {
   /** The link-local address that IPv6 routes use as the next hop. */
   readonly linkLocal: string;
   readonly mac: string;
-  /** The destination address of its encapsulated packets. */
+  /** Its data path address, the source and destination of its unencrypted VXLAN packets. */
   readonly underlay: string;
+  /** Its address in the tunnel, if it has one. */
+  readonly tunnelAddress?: string;
 }
 
 /** A task on another node. */
@@ -50,6 +53,8 @@ export interface MeshPlan {
   /** In bytes. */
   readonly mtu: number;
   readonly vni: number;
+  /** Packets for other nodes go through the tunnel. */
+  readonly encrypted?: true;
   readonly peers: readonly MeshPeer[];
   readonly remotes: readonly MeshRemote[];
   /** Addresses of all tasks on the network, on any node. */
@@ -95,6 +100,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
     subnets,
     mtu: network.mtu,
     vni: network.vni,
+    ...(network.encrypted ? { encrypted: true } : {}),
     peers: [...peers.values()].sort((a, b) => a.order - b.order).map(({ peer }) => peer),
     remotes,
     isIsolated: own.networkIsolation,
@@ -216,12 +222,14 @@ function peerOf(node: NodeEntry): OrderedPeer | undefined {
   const address = addressOf(node)?.v4;
   const underlay = parseAddress(node.dataPathAddr);
   if (address === undefined || underlay === undefined) return undefined;
+  const tunnelAddress = tunnelAddressOf(node);
   const peer = {
     id: node.id,
     address,
     linkLocal: linkLocalOf(address),
     mac: macOf(address),
     underlay: printAddress(underlay),
+    ...(tunnelAddress === undefined ? {} : { tunnelAddress }),
   };
   return { peer, order: toNumber(address) };
 }

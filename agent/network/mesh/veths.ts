@@ -95,13 +95,44 @@ export class MeshVeths {
     const inside = await this.#indexOf({ pid }, interfaceName);
     const device = `net/ipv6/conf/${interfaceName}`;
     await this.#space.set({ pid }, address.v6 === undefined ? [] : [[`${device}/disable_ipv6`, "0"]]);
-    await this.#space.route({ pid }, [rtnetlink.setUp(LOOPBACK_INDEX), rtnetlink.setUp(inside)]);
+    await this.#space.route({ pid }, [
+      rtnetlinkLinks.setMtu({ index: inside, mtu }),
+      rtnetlink.setUp(LOOPBACK_INDEX),
+      rtnetlink.setUp(inside),
+    ]);
     await this.#space.ensure({ pid }, taskAddresses(address, inside));
     await this.#keepBridgeRoutes(pid, inside);
     await this.#space.route({ pid }, taskRoutes(address, inside));
     const outside = await this.#indexOf("ingress", name);
     await this.#space.route("ingress", [rtnetlink.setUp(outside), ...nodeEntries(address, outside)]);
     this.#veths.set(name, veth);
+  }
+
+  /**
+   * Changes the MTU of the running tasks' veths. Path MTU discovery does not help a task, because errors about its
+   * replies take their return path. A task of a previous daemon gets the MTU when it is plugged.
+   */
+  async resize(mtu: number): Promise<void> {
+    for (const { index, mtu: has, name } of rtnetlink.linksOf(
+      await this.#space.list("ingress", rtnetlink.dumpLinks()),
+    )) {
+      const veth = this.#veths.get(name);
+      if (veth === undefined || has === mtu) continue;
+      const { interfaceName, pid } = veth;
+      try {
+        if (pid !== undefined) {
+          const links = rtnetlink.linksOf(await this.#space.list({ pid }, rtnetlink.dumpLinks()));
+          const ends = links.filter((link) => link.name === interfaceName);
+          await this.#space.route(
+            { pid },
+            ends.map((end) => rtnetlinkLinks.setMtu({ index: end.index, mtu })),
+          );
+        }
+        await this.#space.drop("ingress", [rtnetlinkLinks.setMtu({ index, mtu })]);
+      } catch (error) {
+        if (pid === undefined || !hasProcessExited(pid)) throw error;
+      }
+    }
   }
 
   /** Deletes the veth if it exists, and removes the set elements that no other local task uses. */

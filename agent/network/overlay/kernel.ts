@@ -3,21 +3,30 @@
 // incrementally.
 
 import { existsSync } from "node:fs";
-import { type NetworkWorker, rtnetlink, rtnetlinkLinks, rtnetlinkNeighbours } from "../../../native/index.ts";
+import {
+  type NetworkWorker,
+  rtnetlink,
+  rtnetlinkLinks,
+  rtnetlinkNeighbours,
+  rtnetlinkRouting,
+} from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
-import { type LocalDataPath, vxlanSource } from "../path/source-address.ts";
+import type { LocalDataPath } from "../path/source-address.ts";
 import { LeftoverDevices } from "../device/leftover-devices.ts";
+import { subnetOf } from "../mesh/static-config.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
 import { ensureInterface, isFamilySupported, deleteBridgeVeth } from "../device/container-interface.ts";
 import { type OverlayDevice, type OverlayEntry, type OverlayPlan, overlayText } from "./plan.ts";
 import { disableGroOnVethUplink } from "./vxlan-gro.ts";
-import { adoptVxlanDevice, createVxlanDevice } from "./vxlan-device.ts";
+import { adoptVxlanDevice, createVxlanDevice, findVxlanDevice, underlaySettings } from "./vxlan-device.ts";
 
 export interface OverlayKernelOptions {
   readonly worker: NetworkWorker;
   /** Where the network's namespace is pinned. */
   readonly path: string;
+  /** Where the tunnel namespace is pinned. */
+  readonly tunnel: string;
   /** Detected if absent. */
   readonly hasMacvlan?: boolean;
   readonly dataPath: LocalDataPath;
@@ -31,6 +40,8 @@ const BRIDGE = "br0";
 const BRIDGE_MAC = "02:42:00:00:00:02";
 /** Nothing is addressed to the VXLAN device itself, since containers have their own interfaces on it. */
 const VXLAN_MAC = "02:42:00:00:00:01";
+/** Ranks below the route of a container's interface. */
+const LAST_METRIC = 4_096;
 
 export class OverlayKernel {
   readonly #options: OverlayKernelOptions;
@@ -38,6 +49,8 @@ export class OverlayKernel {
   readonly #left: LeftoverDevices;
   /** The VXLAN device's index. Undefined until it is set up. */
   #index: number | undefined;
+  /** The plan that the VXLAN device was last set up for. */
+  #frame: Pick<OverlayPlan, "encrypted" | "mtu"> | undefined;
   #entries: Map<string, OverlayEntry> = new Map();
   /** Set while an update may be incomplete. */
   #isBehind = false;
@@ -49,6 +62,15 @@ export class OverlayKernel {
     this.#isBridged = options.hasMacvlan === false;
     this.#space = new NamespaceClient(options);
     this.#left = new LeftoverDevices(this.#space, "ingress");
+  }
+
+  get isEncrypted(): boolean {
+    return this.#frame?.encrypted === true;
+  }
+
+  /** Whether the plan needs another VXLAN device or MTU, after which the containers must be plugged again. */
+  isOutdated({ encrypted, mtu }: OverlayPlan): boolean {
+    return this.#frame !== undefined && (this.#frame.encrypted !== encrypted || this.#frame.mtu !== mtu);
   }
 
   /** Brings the kernel in line with the plan. Returns a description of each repair, or none on first setup. */
@@ -71,7 +93,7 @@ export class OverlayKernel {
   /** Applies only the differences since the last update. `texts` limits which entries are compared. */
   async change(plan: OverlayPlan, texts?: ReadonlySet<string>): Promise<void> {
     const index = this.#index;
-    if (index === undefined) {
+    if (index === undefined || this.isOutdated(plan)) {
       await this.follow(plan);
       return;
     }
@@ -106,6 +128,8 @@ export class OverlayKernel {
   ): Promise<readonly string[]> {
     const { pid, plan } = to;
     const request = { network: plan.name, device, pid };
+    // Without its interface, the container would send the network's traffic unencrypted, by its default route.
+    if (plan.encrypted) await this.#space.route({ pid }, unreachableRoutes(device));
     const under = { where: "ingress" as const, mtu: this.#mtuOf(plan) };
     if (!this.#isBridged)
       try {
@@ -136,7 +160,7 @@ export class OverlayKernel {
 
   /** Removes all kernel state of the network, including the containers' interfaces. */
   async remove(): Promise<void> {
-    this.#index = undefined;
+    this.#index = this.#frame = undefined;
     this.#entries = new Map();
     if (!existsSync(this.#options.path)) return;
     // A released namespace's links are destroyed asynchronously, and the VNI could not be reused until then.
@@ -146,31 +170,24 @@ export class OverlayKernel {
 
   async #ensureDevice(plan: OverlayPlan): Promise<boolean> {
     await this.#space.open();
-    const { addr, port } = this.#options.dataPath;
-    const local = await vxlanSource(this.#options.worker, this.#options.dataPath);
-    const wanted = { vni: plan.vni, mac: VXLAN_MAC, local, port };
+    const { dataPath, tunnel } = this.#options;
+    const wanted = { vni: plan.vni, mac: VXLAN_MAC, ...(await underlaySettings(this.#options, plan)) };
     const mtu = this.#mtuOf(plan);
-    const list = await this.#space.list("ingress", rtnetlink.dumpLinks());
-    const link = rtnetlink.linksOf(list).find(({ name }) => name === VXLAN);
-    const known = rtnetlinkLinks.vxlansOf(list).find(({ index }) => index === link?.index);
+    const known = await findVxlanDevice(this.#space, VXLAN);
     let made = false;
     if (!(await adoptVxlanDevice(this.#space, known, wanted))) {
       await this.#space.drop("ingress", [rtnetlink.deleteLink(VXLAN)]);
-      await createVxlanDevice(this.#space, { network: plan.name, name: VXLAN, mtu, ...wanted, proxy: true });
+      await createVxlanDevice(this.#space, { network: plan.name, tunnel, name: VXLAN, mtu, ...wanted, proxy: true });
       made = true;
     }
-    const {
-      index,
-      up,
-      mtu: has,
-    } = rtnetlink
-      .linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()))
-      .find(({ name }) => name === VXLAN) ?? missingDevice(plan.name);
+    const links = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
+    const { index, up, mtu: has } = links.find(({ name }) => name === VXLAN) ?? missingDevice(plan.name);
     if (has !== mtu) await this.#space.route("ingress", [rtnetlinkLinks.setMtu({ index, mtu })]);
-    if (made) await disableGroOnVethUplink({ ...this.#options, index, addr });
+    if (made && !plan.encrypted) await disableGroOnVethUplink({ ...this.#options, index, addr: dataPath.addr });
     if (!up) await this.#space.route("ingress", [rtnetlink.setUp(index)]);
     this.#index = index;
-    if (rtnetlink.linksOf(list).some(({ name }) => name === BRIDGE)) this.#isBridged = true;
+    this.#frame = { encrypted: plan.encrypted, mtu: plan.mtu };
+    if (links.some(({ name }) => name === BRIDGE)) this.#isBridged = true;
     if (this.#isBridged) await this.#ensureBridge(plan);
     return made || !up;
   }
@@ -219,6 +236,13 @@ export class OverlayKernel {
 function wantedEntry({ entries }: OverlayPlan, text: string): OverlayEntry | undefined {
   const entry = entries.get(text);
   return entry?.kind === "neighbour" && !isFamilySupported(entry.address) ? undefined : entry;
+}
+
+function unreachableRoutes({ addresses }: OverlayDevice): readonly Message[] {
+  return addresses
+    .filter(({ address }) => isFamilySupported(address))
+    .map(({ address, prefix }) => subnetOf(`${address}/${prefix}`))
+    .map((to) => rtnetlinkRouting.putRoute({ to, type: "unreachable", metric: LAST_METRIC }));
 }
 
 function adding(entry: OverlayEntry, index: number): Message {

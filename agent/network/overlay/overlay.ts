@@ -6,6 +6,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { OverlayKernel } from "./kernel.ts";
 import { RoundRobinBatches } from "../round-robin-batches.ts";
 import { deviceOf, isOverlay } from "./plan.ts";
@@ -13,12 +14,14 @@ import { OverlayPlanner } from "./planner.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
+  type StopOptions,
   type TableChanges,
   type AttachedNetwork,
   type NetworkSandbox,
   hasProcessExited,
 } from "../component.ts";
 import type { LocalDataPath } from "../path/source-address.ts";
+import { tunnelPath } from "../tunnel/access.ts";
 
 export interface OverlayOptions {
   readonly worker: NetworkWorker;
@@ -35,11 +38,19 @@ const PIN = "overlay-";
 /** Errnos for a namespace whose process has exited. Its container will be detached soon. */
 const ENDED = new Set(["ENOENT", "ESRCH"]);
 
+interface Plugging {
+  /** A process in the container's namespace. */
+  readonly pid: number;
+  readonly table: NetworkTable;
+}
+
 export class Overlay implements NetworkComponent {
   readonly name = "overlay";
   readonly #options: OverlayOptions;
   /** Keyed by network ID. */
   readonly #kernels: Map<string, OverlayKernel> = new Map();
+  /** The latest entry of each network in the kernel. An attachment has the one from when its container started. */
+  readonly #networks: Map<string, NetworkEntry> = new Map();
   readonly #attached: Map<string, NetworkSandbox> = new Map();
   readonly #checked = new RoundRobinBatches(this.#attached);
   readonly #plans: OverlayPlanner;
@@ -65,7 +76,7 @@ export class Overlay implements NetworkComponent {
     this.#plans.follow(table);
     for (const attachment of attachments) {
       signal.throwIfAborted();
-      await this.#plug(attachment, wiring.pid);
+      await this.#plug(attachment, { pid: wiring.pid, table });
       const device = deviceOf(attachment);
       if (device !== undefined) await this.#kernelOf(attachment.network.id).note(device, wiring.pid);
     }
@@ -96,47 +107,67 @@ export class Overlay implements NetworkComponent {
     for (const [id, kernel] of this.#kernels) {
       signal.throwIfAborted();
       const network = table.networks.get(id);
-      if (network !== undefined) found.push(...(await kernel.follow(this.#plans.plan(network))));
+      if (network === undefined) continue;
+      await this.#update(network, table);
+      found.push(...(await kernel.follow(this.#plans.plan(network))));
     }
     for (const { pid, attachments } of this.#checked.next())
       for (const attachment of attachments) {
         signal.throwIfAborted();
-        found.push(...(await this.#repairAttachment(attachment, pid)));
+        found.push(...(await this.#repairAttachment(attachment, { pid, table })));
       }
     return found;
   }
 
-  async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
-    if (remove) for (const id of [...this.#kernels.keys()]) await this.#remove(id);
+  /** An encrypted network does not depend on the data path address, so a replacement adopts it. */
+  async stop({ isReplaced = false, remove }: StopOptions, _signal: AbortSignal): Promise<void> {
+    for (const [id, kernel] of [...this.#kernels])
+      if (remove && !(isReplaced && kernel.isEncrypted)) await this.#remove(id);
     this.#kernels.clear();
+    this.#networks.clear();
     this.#attached.clear();
   }
 
   /** Removes unused networks. A network with an attached container is kept even if it has left the table. */
   async #follow(table: NetworkTable, signal: AbortSignal): Promise<void> {
     const used = new Set([...this.#used(), ...this.#plans.used()]);
-    for (const [id, kernel] of this.#kernels) {
+    const errors: unknown[] = [];
+    for (const id of this.#kernels.keys()) {
       signal.throwIfAborted();
       const network = table.networks.get(id);
-      if (!used.has(id)) await this.#remove(id);
-      else if (network !== undefined) await kernel.change(this.#plans.plan(network), this.#plans.takeChanged(id));
+      // One network's failure must not leave another unencrypted.
+      const done = used.has(id) ? network && this.#update(network, table) : this.#remove(id);
+      await done?.catch((error: unknown) => errors.push(error));
     }
+    if (errors.length > 0) throw errors[0];
   }
 
-  async #plug(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
-    const { network } = attachment;
+  /** Turning encryption on or off replaces the VXLAN device, and with it the containers' interfaces. */
+  async #update(network: NetworkEntry, table: NetworkTable): Promise<void> {
+    const plan = this.#plans.plan(network);
+    const kernel = this.#kernelOf(network.id);
+    const isOutdated = kernel.isOutdated(plan);
+    this.#networks.set(network.id, network);
+    await kernel.change(plan, this.#plans.takeChanged(network.id));
+    if (!isOutdated) return;
+    for (const { attachments, pid } of this.#attached.values())
+      for (const attachment of attachments)
+        if (attachment.network.id === network.id) await this.#repairAttachment(attachment, { pid, table });
+  }
+
+  async #plug(attachment: AttachedNetwork, { pid, table }: Plugging): Promise<readonly string[]> {
+    const { id } = attachment.network;
+    const network = table.networks.get(id) ?? this.#networks.get(id) ?? attachment.network;
     const device = deviceOf(attachment);
     if (device === undefined)
       throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
-    const plan = this.#plans.plan(network);
-    const kernel = this.#kernelOf(network.id);
-    await kernel.change(plan, this.#plans.takeChanged(network.id));
-    return kernel.plug(device, { pid, plan });
+    await this.#update(network, table);
+    return this.#kernelOf(id).plug(device, { pid, plan: this.#plans.plan(network) });
   }
 
-  async #repairAttachment(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
+  async #repairAttachment(attachment: AttachedNetwork, { pid, table }: Plugging): Promise<readonly string[]> {
     try {
-      return await this.#plug(attachment, pid);
+      return await this.#plug(attachment, { pid, table });
     } catch (error) {
       if (isSwarmError(error) && (ENDED.has(error.details["errno"] ?? "") || hasProcessExited(pid))) return [];
       throw error;
@@ -153,7 +184,11 @@ export class Overlay implements NetworkComponent {
     const known = this.#kernels.get(networkId);
     if (known !== undefined) return known;
     const { dir } = this.#options;
-    const made = new OverlayKernel({ ...this.#options, path: join(dir, `${PIN}${networkId}`) });
+    const made = new OverlayKernel({
+      ...this.#options,
+      tunnel: tunnelPath(dir),
+      path: join(dir, `${PIN}${networkId}`),
+    });
     this.#kernels.set(networkId, made);
     return made;
   }
@@ -161,5 +196,6 @@ export class Overlay implements NetworkComponent {
   async #remove(networkId: string): Promise<void> {
     await this.#kernels.get(networkId)?.remove();
     this.#kernels.delete(networkId);
+    this.#networks.delete(networkId);
   }
 }

@@ -1,11 +1,11 @@
 // Computes an overlay network's desired state on this node from the network table: its VXLAN device, and that device's
 // entries for remote containers. Pure.
 
-import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER, isDirect } from "../../../proto/model/network/driver.ts";
 import { type AddressPair, addressesOn, stripPrefixLength, macOf, pairOf } from "../mesh/plan.ts";
 import type { NetworkTable, AttachedNetwork } from "../component.ts";
+import { underlayOf } from "../tunnel/access.ts";
 
 /** A VXLAN device's entry for a remote container: an FDB entry (MAC to node) or a neighbour entry (address to MAC). */
 export type OverlayEntry =
@@ -17,6 +17,7 @@ export interface OverlayPlan {
   readonly vni: number;
   /** In bytes. 0 derives it from the path MTU. */
   readonly mtu: number;
+  readonly encrypted: boolean;
   /** Keyed by `overlayText`. */
   readonly entries: ReadonlyMap<string, OverlayEntry>;
 }
@@ -53,13 +54,13 @@ export function entriesOf(
   on: { readonly network: NetworkEntry; readonly table: NetworkTable; readonly nodeId: string },
 ): ReadonlyMap<string, OverlayEntry> {
   const { network, nodeId, table } = on;
-  const underlay = parseAddress(table.nodes.get(endpoint.nodeId)?.dataPathAddr ?? "");
+  const underlay = underlayOf(table.nodes.get(endpoint.nodeId), network);
   if (endpoint.nodeId === nodeId || underlay === undefined || !isReachable(network, { endpoint, nodeId }))
     return new Map();
   const pair = pairOf(addressesOn(endpoint, network));
   if (pair === undefined) return new Map();
   const mac = macOf(pair.v4);
-  const forward: OverlayEntry = { kind: "forward", mac, underlay: printAddress(underlay) };
+  const forward: OverlayEntry = { kind: "forward", mac, underlay };
   const neighbours = textsOf(pair).map((address): OverlayEntry => ({ kind: "neighbour", address, mac }));
   return new Map([forward, ...neighbours].map((entry) => [overlayText(entry), entry]));
 }

@@ -43,7 +43,10 @@ export class OverlayPlanner {
         );
       else this.#own.delete(id);
     }
-    const isMoved = nodes.some(({ before, after }) => before?.dataPathAddr !== after?.dataPathAddr);
+    const isMoved = nodes.some(
+      ({ before, after }) =>
+        before?.dataPathAddr !== after?.dataPathAddr || before?.tunnel?.address !== after?.tunnel?.address,
+    );
     const fresh = new Set(networks.map(({ id }) => id));
     for (const { id, after } of networks) {
       if (after === undefined || !isOverlay(after)) this.#planned.delete(id);
@@ -63,8 +66,8 @@ export class OverlayPlanner {
   }
 
   /** Returns a live view whose entries change with the table. */
-  plan({ id, name, vni, mtu }: NetworkEntry): OverlayPlan {
-    return { name, vni, mtu, entries: this.#planned.get(id)?.entries ?? new Map() };
+  plan({ id, name, vni, mtu, encrypted }: NetworkEntry): OverlayPlan {
+    return { name, vni, mtu, encrypted, entries: this.#planned.get(id)?.entries ?? new Map() };
   }
 
   /** Returns the keys of the entries that may have changed since the last call. Undefined means all of them. */

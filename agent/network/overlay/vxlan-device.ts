@@ -4,19 +4,55 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { rtnetlink, rtnetlinkLinks, rtnetlinkNeighbours } from "../../../native/index.ts";
+import {
+  type NetworkWorker,
+  rtnetlink,
+  rtnetlinkLinks,
+  rtnetlinkNamespaces,
+  rtnetlinkNeighbours,
+} from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
+import { type LocalDataPath, vxlanSource } from "../path/source-address.ts";
 
 /** Where Docker pins its network namespaces, each named after its network. */
 const DOCKER = "/run/docker/netns";
 const NAMESPACES_MAX = 1_000;
 
-export type VxlanSettings = Omit<rtnetlinkLinks.KnownVxlan, "index">;
+export interface VxlanSettings extends Omit<rtnetlinkLinks.KnownVxlan, "index"> {
+  /** Whether the device's socket is in the tunnel namespace instead of the host's. It cannot move. */
+  readonly isTunnelled: boolean;
+}
+
+export type FoundVxlan = VxlanSettings & { readonly index: number };
+
+/** Returns the settings that depend on what carries the network's packets. */
+export async function underlaySettings(
+  { dataPath, worker }: { readonly worker: NetworkWorker; readonly dataPath: LocalDataPath },
+  { encrypted = false }: { readonly encrypted?: boolean },
+): Promise<Omit<VxlanSettings, "mac" | "vni">> {
+  // The tunnel namespace has only one address, or none while the tunnel is down.
+  const local = encrypted ? "0.0.0.0" : await vxlanSource(worker, dataPath);
+  return { local, port: dataPath.port, isTunnelled: encrypted };
+}
+
+/** Finds the device in the pinned namespace. */
+export async function findVxlanDevice(space: NamespaceClient, name: string): Promise<FoundVxlan | undefined> {
+  const list = await space.list("ingress", rtnetlink.dumpLinks());
+  const link = rtnetlink.linksOf(list).find((each) => each.name === name);
+  const known = rtnetlinkLinks.vxlansOf(list).find(({ index }) => index === link?.index);
+  if (known === undefined) return undefined;
+  const origin = rtnetlinkLinks.linkNamespaceOf(list, known.index);
+  const host = rtnetlinkNamespaces.namespacesOf(
+    await space.list("ingress", rtnetlinkNamespaces.getNamespace(process.pid)),
+  );
+  return { ...known, isTunnelled: origin !== undefined && !host.includes(origin) };
+}
 
 export function sameVxlan(known: VxlanSettings, wanted: VxlanSettings): boolean {
   const local = wanted.local === "0.0.0.0" || wanted.local === "::" ? "" : wanted.local;
-  return known.vni === wanted.vni && known.mac === wanted.mac && known.local === local && known.port === wanted.port;
+  const fields = ["vni", "mac", "port", "isTunnelled"] as const;
+  return known.local === local && fields.every((field) => known[field] === wanted[field]);
 }
 
 /**
@@ -25,7 +61,7 @@ export function sameVxlan(known: VxlanSettings, wanted: VxlanSettings): boolean 
  */
 export async function adoptVxlanDevice(
   space: NamespaceClient,
-  known: rtnetlinkLinks.KnownVxlan | undefined,
+  known: FoundVxlan | undefined,
   wanted: VxlanSettings,
 ): Promise<boolean> {
   if (known === undefined || !sameVxlan(known, { ...wanted, local: known.local })) return false;
@@ -43,13 +79,20 @@ export async function adoptVxlanDevice(
   return true;
 }
 
+export interface NewVxlan extends rtnetlinkLinks.VxlanOptions, VxlanSettings {
+  /** The network's name, for messages. */
+  readonly network: string;
+  /** Where the tunnel namespace is pinned. */
+  readonly tunnel: string;
+}
+
 /** Creates the device in the pinned namespace. Throws AlreadyExists naming the device that has the VNI. */
 export async function createVxlanDevice(
   space: NamespaceClient,
-  { network, ...device }: rtnetlinkLinks.VxlanOptions & { readonly network: string },
+  { network, tunnel, ...device }: NewVxlan,
 ): Promise<void> {
   try {
-    await space.makeInside(rtnetlinkLinks.makeVxlan(device));
+    await space.makeInside(rtnetlinkLinks.makeVxlan(device), device.isTunnelled ? tunnel : undefined);
   } catch (error) {
     if (!isSwarmError(error) || error.details["errno"] !== "EEXIST") throw error;
     // The ingress network is created with the cluster.

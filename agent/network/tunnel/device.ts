@@ -3,7 +3,6 @@
 // starting state. Callers must serialize calls.
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import {
   type NetworkWorker,
   type PeerState,
@@ -14,6 +13,7 @@ import {
   rtnetlink,
   rtnetlinkRouting,
   stopWireguardGo,
+  wireguardGoDir,
 } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -29,8 +29,7 @@ const NO_WIREGUARD = "the kernel has no WireGuard; load it with: modprobe wiregu
 export interface TunnelDeviceOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
-  /** `<run>/tunnel`. */
-  readonly dir: string;
+  readonly runDir: string;
   /** Where the namespace is pinned. */
   readonly path: string;
 }
@@ -45,11 +44,6 @@ export interface TunnelPlan {
   readonly key: KeyPair;
   /** Returns the desired peers, given those that the device has. */
   readonly peers: (actual: readonly PeerState[]) => readonly TunnelPeer[];
-}
-
-/** Where wireguard-go's supervisor runs. `dir` is `<run>/tunnel`. */
-export function wireguardGoDir(dir: string): string {
-  return join(dir, "wireguard-go");
 }
 
 export class TunnelDevice {
@@ -72,7 +66,7 @@ export class TunnelDevice {
     this.#kernel ??= { wireguard: await kernelWireguard(link.worker, link) };
     if (this.#kernel.wireguard !== undefined) return this.#kernel.wireguard;
     const program = findWireguardGo();
-    return program === undefined ? undefined : new WireguardGo({ ...link, program, dir: wireguardGoDir(link.dir) });
+    return program === undefined ? undefined : new WireguardGo({ ...link, program, dir: wireguardGoDir(link.runDir) });
   }
 
   /** Returns a description of each difference from the plan. */
@@ -104,10 +98,11 @@ export class TunnelDevice {
 
   /** Keeps the namespace, because the encrypted networks' VXLAN devices would be deleted with it. */
   async remove(signal: AbortSignal): Promise<void> {
-    const { clock, dir, path } = this.#options;
+    const { clock, path, runDir } = this.#options;
+    const dir = wireguardGoDir(runDir);
     this.#wireguard = undefined;
     this.#peers = new Map();
-    if (existsSync(wireguardGoDir(dir))) await stopWireguardGo(wireguardGoDir(dir), clock, signal);
+    if (existsSync(dir)) await stopWireguardGo(dir, clock, signal);
     if (existsSync(path) && !(await this.#space.open()))
       await this.#space.drop("ingress", [rtnetlink.deleteLink(TUNNEL_DEVICE)]);
   }

@@ -59,7 +59,7 @@ export class WireguardTunnel implements TunnelAccess {
     const dir = join(options.runDir, "tunnel");
     this.#options = options;
     this.path = tunnelPath(join(options.runDir, "netns"));
-    this.#device = new TunnelDevice({ ...options, dir, path: this.path });
+    this.#device = new TunnelDevice({ ...options, path: this.path });
     this.#keys = new TunnelKeys(dir);
     this.nat = new NatTraversal({
       ...options,
