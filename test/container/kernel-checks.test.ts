@@ -37,6 +37,7 @@ test("finds every feature on this host and leaves nothing behind", { timeout: 30
       "egress",
       "seccomp",
       "macvlan",
+      "wireguard",
       "firewall",
       "bridge filter",
     ],
