@@ -100,10 +100,12 @@ async function setUp(space: NamespaceClient, { device, under, pid }: InterfaceRe
   }
 }
 
-/** Reconnects a veth whose bridge was deleted. */
+/** Reconnects a veth whose bridge was deleted, and gives its end there the network's MTU. */
 async function keepPlugged(space: NamespaceClient, { device, under }: InterfaceRequest): Promise<void> {
   const links = rtnetlink.linksOf(await space.list(under.where, rtnetlink.dumpLinks()));
   const end = links.find(({ name }) => name === vethName(device.mac));
+  if (end !== undefined && end.mtu !== under.mtu)
+    await space.route(under.where, [rtnetlinkLinks.setMtu({ index: end.index, mtu: under.mtu })]);
   if (end === undefined || (end.master === under.index && end.up)) return;
   await space.route(under.where, [rtnetlink.setMaster({ index: end.index, master: under.index })]);
 }
