@@ -133,7 +133,8 @@ function tests(): void {
   test("a port in use keeps new containers off encrypted networks, with the reason, until it is free", async () => {
     const socket = createSocket("udp4");
     await once(socket.bind(7_001), "listening");
-    await publish().finally(() => a.components.admit([], bound()));
+    await publish();
+    await a.components.admit([], bound());
     await assert.rejects(
       a.components.admit([NETWORK.id], bound()),
       /network app is encrypted, .* UDP port 7001 is in use/,
@@ -150,14 +151,13 @@ function tests(): void {
     assert.deepEqual(await a.repair(), []);
   });
 
-  test("full packets fit the path without fragments", () => {
+  test("full packets fit the path without fragments", async () => {
     inside(a.container, `bash -c 'head -c ${NETWORK.mtu - 28} /dev/zero > /dev/udp/${b.address}/9'`);
-    return untilConnected().then(() => {
-      const [names = [], values = []] = readFileSync("/proc/net/snmp", "utf8")
-        .split("\n")
-        .map((line) => line.split(" "));
-      assert.equal(values[names.indexOf("FragCreates")], "0");
-    });
+    await untilConnected();
+    const [names = [], values = []] = readFileSync("/proc/net/snmp", "utf8")
+      .split("\n")
+      .map((line) => line.split(" "));
+    assert.equal(values[names.indexOf("FragCreates")], "0");
   });
 
   test("a key change survives a restart at each step, and peers follow it without a new table", async () => {
