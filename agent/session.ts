@@ -129,6 +129,8 @@ export interface NetworkFollower {
   connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, guests?: AttachmentClient): void;
   /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
   programPorts?(): readonly string[];
+  /** Why the WireGuard tunnel failed to start. */
+  tunnelError?(): string | undefined;
   /** Raised when the network's part of the node description has changed and managers should know at once. */
   readonly descriptionChanged?: Notifier | undefined;
   /** The latest results of probing other nodes. If absent, the node does not probe. */
@@ -263,7 +265,11 @@ async function followNetworks(
 ): Promise<void> {
   const acknowledge = async (sequence: number): Promise<void> => {
     const programPorts = [...(follower.programPorts?.() ?? [])];
-    await client.acknowledge({ sessionId, sequence, programPorts }, { signal, timeoutMs: REPLY_TIMEOUT_MS });
+    const tunnelError = follower.tunnelError?.();
+    await client.acknowledge(
+      { sessionId, sequence, programPorts, tunnelError },
+      { signal, timeoutMs: REPLY_TIMEOUT_MS },
+    );
   };
   const withdraw: WithdrawTask = async (taskId, until, routed) => {
     // A routed task's call is repeated in the next session.

@@ -152,6 +152,10 @@ export class ClusterNetworks {
     return this.#options.tunnel?.changed;
   }
 
+  tunnelError(): string | undefined {
+    return this.#options.tunnel?.error();
+  }
+
   pathReport(): PathReport | undefined {
     return this.#survey.watch.report();
   }
@@ -188,7 +192,7 @@ export class ClusterNetworks {
       const self = this.#table.nodes.get(this.#nodeId ?? "");
       // The kernel comes first, because task starts and stops wait for it.
       const followed = await this.#components.follow(self, changes, signal).finally(() => {
-        if (message.resultsIn > 0) this.#file.note(() => this.#table.encode(), this.#table.encodeChanges(changes));
+        if (message.resultsIn > 0) this.#file.note(this.#table, changes);
       });
       if (message.resultsIn > 0) this.#options.onApplied?.(this.#table);
       if (message.complete) this.#listener?.onTable();
@@ -474,10 +478,11 @@ export class ClusterNetworks {
 
   /** Takes the lock once per component, so that table changes can be applied in between. */
   async #repair(signal: AbortSignal): Promise<void> {
-    const before = this.programPorts().join();
+    const report = (): string => [this.tunnelError(), ...this.programPorts()].join();
+    const before = report();
     for (const part of this.#components.all)
       this.#survey.noteRepairs(await this.#turn.run(() => this.#components.repair(part, signal), signal));
-    if (this.programPorts().join() !== before) await this.#reportPorts?.();
+    if (report() !== before) await this.#reportPorts?.();
   }
 }
 

@@ -41,6 +41,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   ],
   "route ca": [["Save the CA that clients must trust", "tsswarm route ca > internal-ca.pem"]],
   "route retry": [["Order again after fixing the host's DNS record", "tsswarm route retry shop.example.com"]],
+  "swarm tunnel-key": [
+    ["List the nodes' public keys", "tsswarm swarm tunnel-key"],
+    ["Replace every node's key", "tsswarm swarm tunnel-key --rotate"],
+  ],
   "swarm join": [
     [
       "Join with a token from 'tsswarm swarm join-token' on a manager",
@@ -138,6 +142,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "network create": [
     ["Create an overlay network for services", "tsswarm network create backend"],
     ["Let standalone containers attach too", "tsswarm network create --attachable backend"],
+    ["Encrypt its traffic between nodes", "tsswarm network create --opt encrypted backend"],
     ["Create a network without external access", "tsswarm network create --internal --subnet 10.20.0.0/24 db"],
   ],
   "system backup": [

@@ -2,8 +2,8 @@
 
 import { tunnelPortOf } from "../../proto/model/network/encryption.ts";
 import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
+import { usesTunnel } from "../../proto/model/network/tunnel-use.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { usesTunnel } from "./tunnel.ts";
 
 export function reservedPortsOf(view: ReadTx): readonly ReservedPort[] {
   const listeners = [...view.nodes.all()].flatMap(({ managerStatus }) =>

@@ -17,7 +17,8 @@ import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
-import { checkEncryptionSettings } from "./networks/encryption.ts";
+import { checkEncryptionSettings, nextKeyGeneration } from "./networks/encryption.ts";
+import type { TunnelDeps } from "./networks/tunnel.ts";
 import { redactFor } from "./redact.ts";
 import { checkRouterSettings } from "./routes/settings.ts";
 import { fieldError } from "./validate/fields.ts";
@@ -25,7 +26,7 @@ import { checkNewPools } from "./validate/pools.ts";
 import { checkVersion } from "./versions.ts";
 import { validateClusterSpec } from "./validate/node.ts";
 
-export interface ClusterDeps {
+export interface ClusterDeps extends TunnelDeps {
   readonly store: Store;
   /** Returns the root CA with new join tokens for these roles. */
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
@@ -37,10 +38,11 @@ export function getCluster({ store }: ClusterDeps, context: CallContext): Cluste
 
 /** Throws OutOfSequence for a stale version. A rotation invalidates all of the role's tokens for future joins. */
 export async function updateCluster(
-  { store, rotateTokens }: ClusterDeps,
+  deps: ClusterDeps,
   request: UpdateClusterRequest,
   context: CallContext,
 ): Promise<Cluster> {
+  const { rotateTokens, store } = deps;
   if (request.spec !== undefined) validateClusterSpec(request.spec);
   await store.update((tx) => {
     const cluster = theCluster(tx);
@@ -49,6 +51,7 @@ export async function updateCluster(
     tx.clusters.update({
       ...cluster,
       spec: spec === undefined ? cluster.spec : mergeSpec(cluster.spec, spec),
+      ...(request.rotateTunnelKeys === true && { tunnelKeyGeneration: nextKeyGeneration(tx) }),
       rootCa: rotateTokens(cluster.rootCa, [
         ...(rotateWorkerToken ? (["worker"] as const) : []),
         ...(rotateManagerToken ? (["manager"] as const) : []),
@@ -56,7 +59,7 @@ export async function updateCluster(
     });
     storeEabKey(tx, { before: cluster.spec.acme, after: theCluster(tx).spec.acme }, request.acmeEabKey);
     checkRouterSettings(tx, cluster.spec);
-    checkEncryptionSettings(tx, cluster.spec);
+    checkEncryptionSettings(tx, cluster.spec, deps);
     for (const token of tx.joinTokens.all())
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));

@@ -15,6 +15,7 @@ import { getFile, listFiles } from "./secrets/read.ts";
 import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
 import { logs } from "./streams/logs.ts";
 import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
+import { tunnelStatus } from "./networks/tunnel.ts";
 import { createJoinToken, listJoinTokens, revokeJoinToken } from "./nodes/join-tokens.ts";
 import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes/nodes.ts";
 import {
@@ -128,6 +129,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getNetwork: asHandler(({ ref }) => getNetwork(store.view(), ref)),
     removeNetwork: ({ ref }) => removeNetwork(deps, ref),
     pruneNetworks: (request) => pruneNetworks(deps, request),
+    getTunnel: asHandler(() => tunnelStatus(store.view(), deps)),
     networkDoctor: (_request, { signal }) => doctor.examine(signal),
 
     createService: (request, context) => createService(deps, request, context),

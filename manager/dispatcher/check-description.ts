@@ -3,9 +3,15 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
+import { isPublicKey } from "../../proto/base/x25519.ts";
 import { type DataPath, NodeDescription } from "../../proto/gen/objects.ts";
 import type { Resources } from "../../proto/gen/specs.ts";
+import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
+import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { knowsEncryption } from "../../proto/model/network/encryption.ts";
+import { ENCRYPTION } from "../../proto/model/network/features.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
+import type { ReadTx } from "../store/tx.ts";
 
 const BYTES_MAX = 65_536;
 const TEXT = /^[\x20-\x7e]{0,256}$/;
@@ -39,6 +45,7 @@ export function checkDescription(description: NodeDescription | undefined): Node
   if (description.dataPath !== undefined) checkDataPath(description.dataPath);
   const ownAddr = description.tunnel?.ownAddrs.find((addr) => parseAddress(addr) === undefined);
   if (ownAddr !== undefined) throw wrong("address", ownAddr);
+  if (description.tunnel !== undefined) checkTunnel(description.tunnel);
   const drivers = description.volumeSupport?.drivers ?? [];
   const driver = drivers.find((name) => !TEXT.test(name));
   if (driver !== undefined) throw wrong("volume driver", driver);
@@ -64,6 +71,22 @@ function checkDataPath({ addr, mtu, subnets }: DataPath): void {
   if (subnets.length > SUBNETS_MAX) throw wrong("number of subnets", subnets.length);
   const bad = subnets.find((subnet) => parseCidr(subnet) === undefined);
   if (bad !== undefined) throw wrong("subnet", bad);
+}
+
+function checkTunnel({ localAddr, nextPublicKey, ownAddrs, publicKey }: TunnelSupport): void {
+  for (const key of [publicKey, nextPublicKey]) if (key !== "" && !isPublicKey(key)) throw wrong("WireGuard key", key);
+  if (localAddr !== "" && !isHost(localAddr)) throw wrong("local address", localAddr);
+  const bad = ownAddrs.find((addr) => !TEXT.test(addr));
+  if (bad !== undefined) throw wrong("own address", bad);
+}
+
+/** Throws FailedPrecondition for a node that would send the cluster's traffic in clear. */
+export function checkAdmissible(view: ReadTx, { engineVersion, hostname }: NodeDescription): void {
+  if (view.clusters.all()[0]?.spec.encryptDataPath !== true || knowsEncryption({ engineVersion })) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `the cluster has --encrypt-data-path, which needs tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later, and ${hostname} runs ${engineVersion || "an older version"}: upgrade it`,
+  );
 }
 
 /** Whether the address is unicast, that is, neither unspecified nor multicast. */

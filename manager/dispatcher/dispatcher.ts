@@ -18,6 +18,7 @@ import type {
 } from "../../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
 import type { RoutersService } from "../../proto/gen/routes.ts";
+import type { NodeTunnel } from "../../proto/gen/tunnel-control.ts";
 import { LOG_CONFIG } from "../../proto/model/features.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
@@ -38,10 +39,11 @@ import { nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network/feed.ts";
 import { PathReports } from "./network/path-reports.ts";
 import { Routers } from "./network/routers.ts";
+import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RateLimit } from "./rate-limit.ts";
-import { checkDescription } from "./check-description.ts";
-import { checkUpdates, checkProgramPorts } from "./status-reports.ts";
+import { checkAdmissible, checkDescription } from "./check-description.ts";
+import { checkUpdates, checkProgramPorts, checkTunnelError } from "./status-reports.ts";
 import { Session } from "./session.ts";
 import type { StreamBroker } from "./stream-broker.ts";
 import { taskFiles } from "./task-files.ts";
@@ -144,15 +146,18 @@ export class Dispatcher {
     };
     this.networkHandlers = {
       table: ({ sessionId }, context) => this.#table(sessionId, context),
-      acknowledge: ({ programPorts, sequence, sessionId }, { caller }) => {
+      acknowledge: ({ programPorts, sequence, sessionId, tunnelError = "" }, { caller }) => {
         const { nodeId } = this.#current(caller, sessionId);
-        this.#feed().acknowledge(nodeId, sequence, checkProgramPorts(programPorts));
+        this.#feed().acknowledge(nodeId, sequence, {
+          programPorts: checkProgramPorts(programPorts),
+          tunnelError: checkTunnelError(tunnelError),
+        });
         return Promise.resolve({});
       },
       withdraw: (request, context) => this.#withdraw(request, context),
       findAttachable: ({ ref, sessionId }, { caller }) => {
-        this.#current(caller, sessionId);
-        return Promise.resolve({ network: findAttachable(options.store.view(), ref) });
+        const { nodeId } = this.#current(caller, sessionId);
+        return Promise.resolve({ network: findAttachable(options.store.view(), { nodeId, ref }) });
       },
       attachContainer: async ({ sessionId, ...request }, { caller, signal }) => {
         const { nodeId } = this.#current(caller, sessionId);
@@ -204,11 +209,15 @@ export class Dispatcher {
   ): AsyncGenerator<SessionMessage, void, undefined> {
     const { nodeId } = nodeOf(caller);
     const description = checkDescription(request.description);
+    const { logger, store, streams } = this.#options;
+    checkAdmissible(store.view(), description);
     const session = this.#register(nodeId, request.sessionId);
+    const owner = keyOwner(store.view(), nodeId, keysOf(description.tunnel))?.id;
+    if (owner !== undefined) logger.warn("ignoring a WireGuard key that another node has", { node: nodeId, owner });
+    session.tunnel = description.tunnel;
     session.runsVolumeJobs = description.volumeSupport !== undefined;
     const wantsTasks = this.#census.begin(session, request);
     const stream = session.open("session", signal);
-    const { store, streams } = this.#options;
     const unlisten = streams.listen(nodeId, () => session.changed.raise());
     // Whether its tasks are still moving depends on tasks on other nodes.
     const unsubscribe = description.shuttingDown ? store.subscribe(() => session.changed.raise()) : undefined;
@@ -222,6 +231,7 @@ export class Dispatcher {
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
+        checkAdmissible(store.view(), description);
         // At a new format level, the store may accept description fields that it had to omit before.
         if (level !== this.#storedLevel()) {
           level = this.#storedLevel();
@@ -415,6 +425,10 @@ export class Dispatcher {
   /** Returns the nodes' data path reports, by node id. Only the leader has this. */
   pathReports(): ReadonlyMap<string, PathReport> {
     return this.#paths.of(this.#sessions.values());
+  }
+
+  tunnelOf(nodeId: string): Pick<NodeTunnel, "support" | "entry" | "applied" | "error"> {
+    return { ...this.#feed().tunnelOf(nodeId), support: this.#sessions.get(nodeId)?.tunnel };
   }
 
   /** Returns the address at which other nodes reach the caller. */

@@ -7,6 +7,7 @@ import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
 import type { WriteTx } from "../store/tx.ts";
 import type { Write } from "./batch-writer.ts";
+import { keyGeneration, withOwnKeys } from "./network/tunnel-keys.ts";
 import { type CheckedUpdate, supersedes } from "./status-reports.ts";
 
 /** Marks the node ready and stores its description and address. */
@@ -14,15 +15,16 @@ export function nodeReady(
   nodeId: string,
   seen: { readonly description: NodeDescription; readonly addr: string },
 ): Write {
-  return onNode(nodeId, (node) => {
-    const description = equalDescriptions(node.description, seen.description) ? node.description : seen.description;
+  return onNode(nodeId, (node, tx) => {
+    const reported = withOwnKeys(tx, nodeId, seen.description);
+    const description = equalDescriptions(node.description, reported) ? node.description : reported;
     const status = { state: NodeStatus_State.READY, message: "", addr: seen.addr };
     const same =
       description === node.description &&
       node.status.state === status.state &&
       node.status.message === "" &&
       node.status.addr === seen.addr;
-    return same ? node : { ...node, description, status };
+    return same ? node : { ...node, description, status, tunnelKeyGeneration: keyGeneration(tx, node, description) };
   });
 }
 
@@ -74,11 +76,11 @@ export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; r
   };
 }
 
-function onNode(nodeId: string, change: (node: NormalizedNode) => NormalizedNode): Write {
+function onNode(nodeId: string, change: (node: NormalizedNode, tx: WriteTx) => NormalizedNode): Write {
   return (tx: WriteTx) => {
     const node = tx.nodes.get(nodeId);
     if (node === undefined) return 0;
-    const changed = change(node);
+    const changed = change(node, tx);
     if (changed === node) return 0;
     tx.nodes.update(changed);
     return Node.encode(changed).finish().byteLength;

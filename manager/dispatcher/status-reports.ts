@@ -10,6 +10,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 
 const UPDATES_MAX = 10_000;
+const TUNNEL_ERROR_LENGTH_MAX = 500;
 const TEXT_LENGTH_MAX = 4_096;
 const PORT_MAX = 65_535;
 const ADDRESSES_MAX = 32;
@@ -75,4 +76,8 @@ const PROGRAM_PORTS_MAX = 1_000;
 /** Keeps only well-formed ports, such as "22/tcp", so that a bad report affects no other node. */
 export function checkProgramPorts(ports: readonly string[]): readonly string[] {
   return ports.slice(0, PROGRAM_PORTS_MAX).filter((port) => /^\d{1,5}\/(tcp|udp|sctp)$/.test(port));
+}
+
+export function checkTunnelError(text: string): string {
+  return sanitizeLine(text.slice(0, TUNNEL_ERROR_LENGTH_MAX));
 }

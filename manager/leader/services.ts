@@ -139,6 +139,7 @@ export class LeaderServices {
       members: () => managerMembers(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
       pathReports: () => this.dispatcher.pathReports(),
+      tunnelOf: (nodeId) => this.dispatcher.tunnelOf(nodeId),
       routers: this.dispatcher.routerReports,
       explainScaling: (view, service) => advisor.explain(view, service, clock.now()),
       imageGates: this.imageSources,

@@ -16,6 +16,7 @@ import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { hasLostEncryption } from "../placement/encryption.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -122,7 +123,7 @@ function withdrawStandby(tx: WriteTx, task: NormalizedTask, limit: number): bool
   if (task.spec.container.mounts.length === 0 || !isServing(task)) return true;
   const node = tx.nodes.get(task.nodeId);
   const slot = slotOf(tx, task);
-  if (node?.status.state !== NodeStatus_State.READY || !isFit(node, task) || slot?.outgoing?.id !== task.id)
+  if (node?.status.state !== NodeStatus_State.READY || !isFit(tx, node, task) || slot?.outgoing?.id !== task.id)
     return true;
   return slot.current.cause !== VOLUME_CAUSE || isServing(slot.current) || stopTask(tx, slot.current, limit);
 }
@@ -134,9 +135,10 @@ function staysUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService
   if (isTerminal(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
   if (node !== undefined && isDrainedGracefully({ task, service }, node)) return Infinity;
-  return node !== undefined && isFit(node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
+  return node !== undefined && isFit(tx, node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
 }
 
-function isFit(node: NormalizedNode, task: NormalizedTask): boolean {
+function isFit(tx: ReadTx, node: NormalizedNode, task: NormalizedTask): boolean {
+  if (hasLostEncryption(tx, task, node)) return false;
   return node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, task.spec.placement);
 }

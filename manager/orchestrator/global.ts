@@ -8,6 +8,7 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { hasLostEncryption } from "../placement/encryption.ts";
 import { isAvailable } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -92,7 +93,10 @@ export class GlobalPass implements Pass {
     const wanted = tx.tasks.bySlot(at.name).filter((task) => wantsToRun(task.desiredState));
     // An orphaned task never comes back. It is replaced when its node returns.
     const unwanted = wanted.filter(
-      (task) => task.status.state === TaskState.ORPHANED || !allows(node, task.spec.placement),
+      (task) =>
+        task.status.state === TaskState.ORPHANED ||
+        !allows(node, task.spec.placement) ||
+        hasLostEncryption(tx, task, node),
     );
     if (!unwanted.every((task) => stopTask(tx, task, run.limit))) return false;
     return unwanted.length < wanted.length || !isAvailable(node) || isServed(tx, slot) || isLate(slot, run.now)

@@ -100,7 +100,7 @@ export class RebalancePass implements Pass {
       this.#wakes.set(id, due);
       return looks;
     }
-    const move = nextMove(run.book, { service, tasks });
+    const move = nextMove(run.book, { service, tasks, view: tx });
     if (move === undefined) return this.#end(tx, service, run) ? looks : "full";
     const begun = { ...service, movesLeft: Math.max(0, service.movesLeft - 1), movedAtMs: run.now };
     if (!tx.fits(run.limit, [begun, move.task, { id: `${move.task.id}-next` }])) return "full";

@@ -8,12 +8,14 @@ import { meetsPlatforms, runsOneOf } from "../../proto/model/service/placement.t
 import { type Constraint, meetsConstraint, parseConstraint } from "../../proto/model/service/constraint.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
 import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
+import { rejectedByEncryption } from "./encryption.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
   type Rejection,
@@ -46,10 +48,12 @@ export interface PlacementRequest {
   readonly placement: Placement;
   /** A node that takes the task even while drained or paused, because a failed volume move stopped it there. */
   readonly returnsTo?: string | undefined;
+  /** The name of an encrypted network that the task is on. */
+  readonly encryptedNetwork?: string | undefined;
 }
 
 /** A group of equivalent tasks can share the filters. */
-export function filtersFor({ task, placement, returnsTo }: PlacementRequest): readonly Filter[] {
+export function filtersFor({ encryptedNetwork, task, placement, returnsTo }: PlacementRequest): readonly Filter[] {
   const filters = [
     ownNode(task),
     available(returnsTo),
@@ -58,6 +62,7 @@ export function filtersFor({ task, placement, returnsTo }: PlacementRequest): re
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
     userNamespaces(task),
+    encryption(encryptedNetwork),
     btrfs(task),
     volumeDrivers(task),
     resources(task),
@@ -169,6 +174,15 @@ function userNamespaces({ spec }: NormalizedTask): Filter | undefined {
     accepts,
     reason: (count) => `no support for user namespaces on ${nodes(count)}`,
     refusals: (load) => (accepts(load) ? [] : [rejectedByUserns(load.node)]),
+  };
+}
+
+function encryption(network: string | undefined): Filter | undefined {
+  if (network === undefined) return undefined;
+  return {
+    accepts: ({ node }) => tunnelObstacle(node) === undefined,
+    reason: (count) => `encrypted networks not supported on ${nodes(count)}`,
+    refusals: ({ node }) => [rejectedByEncryption(node, network) ?? []].flat(),
   };
 }
 

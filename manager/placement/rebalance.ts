@@ -14,6 +14,7 @@ import { staysWithData } from "../../proto/model/volume/storage.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { encryptedNetworkOf } from "./encryption.ts";
 import { acceptsAll, filtersFor } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -44,7 +45,11 @@ export function whyImmovable(service: NormalizedService, tasks: readonly Normali
 /** Returns the next move for a service whose tasks are all running, or undefined if it is balanced. */
 export function nextMove(
   book: LoadBook,
-  { service, tasks }: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[] },
+  {
+    service,
+    tasks,
+    view,
+  }: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[]; readonly view: ReadTx },
 ): Move | undefined {
   const up = tasks.filter(isServing);
   const [sample] = up;
@@ -52,7 +57,11 @@ export function nextMove(
   const fuller = fullerOf(service.id);
   const sources = [...new Set(up.map(({ nodeId }) => nodeId))].flatMap((id) => book.get(id) ?? []).sort(fuller);
   const { placement } = service.spec.task;
-  const filters = filtersFor({ task: { ...sample, nodeId: "" }, placement });
+  const filters = filtersFor({
+    task: { ...sample, nodeId: "" },
+    placement,
+    encryptedNetwork: encryptedNetworkOf(view, sample),
+  });
   let target: NodeLoad | undefined;
   for (const load of book.all()) {
     if (load.node.description.diskNearlyFull) continue;
@@ -76,7 +85,7 @@ export function planMoves(
     let tasks = view.tasks.byService(service.id);
     if (whyImmovable(service, tasks) !== undefined) continue;
     while (moves.length < max) {
-      const move = nextMove(book, { service, tasks });
+      const move = nextMove(book, { service, tasks, view });
       if (move === undefined) break;
       moves.push(move);
       const moved = normalizeTask({ ...move.task, nodeId: move.to.id });

@@ -4,6 +4,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
 import { hasMoveFailed } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { encryptedNetworkOf } from "./encryption.ts";
 import type { PlacementRequest } from "./filters.ts";
 import { isPausedByMove } from "./move-pause.ts";
 
@@ -19,7 +20,12 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
   const isOwn =
     service === undefined ||
     (task.specVersion !== service.specVersion && (isUpdateHeld(service.updateStatus) || isPausedByMove(tx, service)));
-  return { task, placement: isOwn ? task.spec.placement : service.spec.task.placement, returnsTo: sourceOf(tx, task) };
+  return {
+    task,
+    placement: isOwn ? task.spec.placement : service.spec.task.placement,
+    returnsTo: sourceOf(tx, task),
+    encryptedNetwork: encryptedNetworkOf(tx, task),
+  };
 }
 
 /** Returns the source of the failed volume move that stopped the slot's task. A slot returns there only once. */

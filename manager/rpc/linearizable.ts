@@ -45,6 +45,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listNetworks",
   "getNetwork",
   "networkDoctor",
+  "getTunnel",
   "listServices",
   "getService",
   "listRevisions",

@@ -51,6 +51,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeNetwork: "deploy",
   pruneNetworks: "admin",
   networkDoctor: "admin",
+  getTunnel: "view",
   createService: "deploy",
   listServices: "view",
   getService: "view",

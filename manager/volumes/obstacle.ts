@@ -4,6 +4,7 @@ import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
+import { cannotEncrypt } from "../../proto/model/network/tunnel-use.ts";
 import type {
   NormalizedNode,
   NormalizedService,
@@ -11,6 +12,7 @@ import type {
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
 import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
+import { encryptedNetworkOf, rejectedByEncryption } from "../placement/encryption.ts";
 import { formatLevelFilter } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { routesOf } from "../../proto/model/routes/routes.ts";
@@ -95,13 +97,23 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
   if (!meetsPlacement(node, service.spec.task.placement))
     return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${move}, ${others}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
-  const rejection = rejectionWhenEmpty(node, service);
+  const rejection = rejectionWhenEmpty(tx, node, service);
   return rejection === undefined ? undefined : `${where}, ${cannotTake(rejection)}`;
 }
 
-/** Returns a rejection if the node is too old or too small for the service's tasks even when empty. */
-function rejectionWhenEmpty(node: NormalizedNode, { spec }: NormalizedService): Rejection | undefined {
+/** Returns a rejection if the node is too old, too small or without WireGuard for the service's tasks even when empty. */
+function rejectionWhenEmpty(
+  tx: ReadTx,
+  node: NormalizedNode,
+  { endpoint, spec }: NormalizedService,
+): Rejection | undefined {
   const { task } = spec;
+  const networks = [
+    ...task.networks.map(({ target }) => ({ networkId: target })),
+    ...(endpoint?.virtualAddresses ?? []),
+  ];
+  const encrypted = cannotEncrypt(node) ? encryptedNetworkOf(tx, { networks }) : undefined;
+  if (encrypted !== undefined) return rejectedByEncryption(node, encrypted);
   const level = Math.max(levelForTask(task), routesOf(spec).length === 0 ? 1 : ROUTES.level);
   const load = new NodeLoad(node, []);
   return formatLevelFilter(level)?.refusals(load)[0] ?? rejectedByResources(load, task.reservations)[0];

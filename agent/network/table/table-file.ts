@@ -10,6 +10,8 @@ import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import type { TableChanges } from "../component.ts";
+import type { NetworkTableCopy } from "./table.ts";
 
 const FILE = "table";
 const WRITE_EVERY_MS = 2_000;
@@ -17,6 +19,11 @@ const WRITE_EVERY_MS = 2_000;
 const UNWRITTEN_MAX = 1_000;
 /** The protobuf wire type of an entry. The message's other fields are varints. */
 const LENGTH_DELIMITED = 2;
+/**
+ * An entry that does not decode, and that `decodeIntact` skips. Releases before 0.3.0 discard a file that has it. They
+ * would otherwise restore encrypted networks as plain ones.
+ */
+const DOWNGRADE_GUARD = Buffer.from([0x22, 0x01, 0x7f]);
 
 export interface TableFileOptions {
   /** `<state>/network`. */
@@ -65,8 +72,11 @@ export class TableFile {
   }
 
   /** Appends the changes and schedules a rewrite. The table is encoded when the rewrite happens. */
-  note(encode: () => Uint8Array, changes: Uint8Array): void {
-    this.#encode = encode;
+  note(table: NetworkTableCopy, changed: TableChanges): void {
+    const guarded = (bytes: Uint8Array): Uint8Array =>
+      table.networks.values().some(({ encrypted }) => encrypted) ? Buffer.concat([DOWNGRADE_GUARD, bytes]) : bytes;
+    const changes = guarded(table.encodeChanges(changed));
+    this.#encode = () => guarded(table.encode());
     if (!this.#hasNoted) this.#writing = this.#writing.then(() => this.#write());
     this.#hasNoted = true;
     if (this.#unwritten.length === 0) this.#writing = this.#writing.then(() => this.#append());
@@ -112,7 +122,8 @@ export class TableFile {
 
 /** Drops the last field if a power failure or a full disk cut its append short. */
 function decodeIntact(bytes: Uint8Array): NetworkTableMessage {
-  let [at, end] = [0, 0];
+  const fields: Uint8Array[] = [];
+  let at = 0;
   const varint = (): number => {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {
@@ -122,9 +133,11 @@ function decodeIntact(bytes: Uint8Array): NetworkTableMessage {
     }
   };
   while (at < bytes.length) {
+    const start = at;
     const [tag, value] = [varint(), varint()];
     if (tag % 8 === LENGTH_DELIMITED) at += value;
-    if (at <= bytes.length) end = at;
+    const field = bytes.subarray(start, at);
+    if (at <= bytes.length && !DOWNGRADE_GUARD.equals(field)) fields.push(field);
   }
-  return NetworkTableMessage.decode(bytes.subarray(0, end || bytes.length));
+  return NetworkTableMessage.decode(fields.length === 0 ? bytes : Buffer.concat(fields));
 }

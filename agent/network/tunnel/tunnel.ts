@@ -89,6 +89,11 @@ export class WireguardTunnel implements TunnelAccess {
     return this.#state.kind === "up" ? tunnelAddressOf(this.#own) : undefined;
   }
 
+  /** Why the tunnel is down although the table has one. */
+  error(): string | undefined {
+    return this.#state.kind === "failed" ? this.#state.reason : undefined;
+  }
+
   addressOf(nodeId: string): string | undefined {
     return this.address() === undefined ? undefined : tunnelAddressOf(this.#nodes.get(nodeId));
   }

@@ -5,7 +5,7 @@ import { normalizeNode } from "../../../proto/model/objects.ts";
 import { nodeJson } from "../../docker/json/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
+import { FORMAT_HELP, addSwitch, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { type AddOptions, addFlags } from "./add/options.ts";
@@ -15,6 +15,7 @@ import { prettyNode } from "./pretty.ts";
 import { listNodeTasks } from "./ps.ts";
 import { nodeRef } from "./ref.ts";
 import { changeRoles } from "./role.ts";
+import { tunnelEntries } from "./tunnel.ts";
 import { updateNode } from "./update.ts";
 
 export function addNode(command: Command, context: Context): void {
@@ -53,12 +54,17 @@ export function addNode(command: Command, context: Context): void {
     .option("--pretty", "Print the information in a human friendly format")
     .action(async (refs: readonly string[], options: { format?: string; pretty?: boolean }) => {
       const control = await context.control();
+      let entries: ReturnType<typeof tunnelEntries> | undefined;
       await inspectObjects(context, {
         refs,
         format: options.format,
-        get: async (ref) => normalizeNode(await control.getNode({ ref: await nodeRef(context, ref) }, { signal })),
-        json: nodeJson,
-        pretty: options.pretty === true ? prettyNode : undefined,
+        get: async (ref) => {
+          const node = normalizeNode(await control.getNode({ ref: await nodeRef(context, ref) }, { signal }));
+          if (node.description.tunnel !== undefined) entries ??= tunnelEntries(context);
+          return { node, entry: (await entries)?.get(node.id) };
+        },
+        json: ({ entry, node }) => nodeJson(node, entry),
+        pretty: options.pretty === true ? ({ entry, node }) => prettyNode(node, entry) : undefined,
       });
     });
 
@@ -79,10 +85,10 @@ export function addNode(command: Command, context: Context): void {
       listNodeTasks(context, { ...options, refs: refs.length === 0 ? ["self"] : refs }),
     );
 
-  command
-    .command("update")
-    .description("Update a node")
-    .argument("<node>")
+  addSwitch(command.command("update").description("Update a node").argument("<node>"), {
+    flag: "--relay",
+    help: "Relay traffic between nodes behind NAT, instead of a manager",
+  })
     .option("--availability <string>", 'Availability of the node ("active", "pause", "drain")')
     .option("--label-add <list>", 'Add or update a node label ("key=value")', collect)
     .option("--label-rm <list>", "Remove a node label if exists", collect)

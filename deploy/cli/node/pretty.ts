@@ -1,6 +1,8 @@
 // `tsswarm node inspect --pretty`.
 
 import { printBytes } from "../../../proto/base/units.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
+import { implementationName } from "../../../proto/model/network/encryption.ts";
 import { printResource } from "../../../proto/model/service/generic-resource.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { ENGINE_PACKAGES, type VolumeEngine } from "../../../proto/model/volume/jobs.ts";
@@ -9,7 +11,7 @@ import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 
-export function prettyNode(node: NormalizedNode): string {
+export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
   const { description, managerStatus } = node;
   const support = description.volumeSupport;
   const sections: readonly Section[] = [
@@ -57,6 +59,7 @@ export function prettyNode(node: NormalizedNode): string {
         ["Generic Resources", (description.resources?.generic ?? []).map(printResource)],
       ],
     ],
+    ...tunnelSections(node, entry),
     ["Engine Version", description.engineVersion],
     [
       "Volume Engines",
@@ -69,4 +72,16 @@ export function prettyNode(node: NormalizedNode): string {
     ["Certificate expires", node.certExpiresAtMs === 0 ? "" : new Date(node.certExpiresAtMs).toISOString()],
   ];
   return pretty(sections);
+}
+
+function tunnelSections({ description: { tunnel }, spec }: NormalizedNode, entry?: TunnelEntry): readonly Section[] {
+  if (tunnel === undefined) return [];
+  const relay = entry?.relay === true ? "Yes" : spec.relay === true ? "Standby" : "";
+  const rows: readonly Section[] = [
+    ["WireGuard", implementationName(tunnel)],
+    ["Public Key", tunnel.publicKey],
+    ["Behind NAT", entry === undefined ? "" : entry.behindNat ? "Yes" : "No"],
+    ["Relay", relay],
+  ];
+  return [["Tunnel", rows]];
 }

@@ -2,7 +2,9 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
 import { labelsOf } from "../options.ts";
 import { availabilityOf } from "../swarm/swarm.ts";
 import { changeNode } from "./change.ts";
@@ -15,11 +17,13 @@ export async function updateNode(
     readonly availability?: string;
     readonly labelAdd?: readonly string[];
     readonly labelRm?: readonly string[];
+    readonly relay?: boolean;
     readonly role?: string;
   },
 ): Promise<void> {
   const availability = options.availability === undefined ? undefined : availabilityOf(options.availability);
   const role = options.role === undefined ? undefined : roleOf(options.role);
+  if (options.relay === true) await checkDaemonSupports(context, ENCRYPTION);
   const added = labelsOf(options.labelAdd);
   const warnings =
     availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, ref, { force: false }) : [];
@@ -33,6 +37,7 @@ export async function updateNode(
       labels: { ...labels, ...added },
       availability: availability ?? spec.availability,
       role: role ?? spec.role,
+      relay: options.relay,
       // Setting the availability clears an earlier forced drain.
       drainForce: availability === undefined && spec.drainForce,
       // The leader keeps it while the drain lasts. Sending it would retry failed moves.

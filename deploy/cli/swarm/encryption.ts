@@ -4,9 +4,10 @@ import type { Command } from "commander";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { ENCRYPTION } from "../../../proto/model/network/features.ts";
-import type { Context } from "../context.ts";
+import { type Context, print } from "../context.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
+import { untilTunnelApplied } from "./tunnel-wait.ts";
 
 export interface EncryptionOptions {
   readonly encryptDataPath?: boolean | undefined;
@@ -34,8 +35,22 @@ export function encryptionOf({ encryptDataPath, tunnelPort }: EncryptionOptions)
 }
 
 export async function checkEncryptionFlags(context: Context, options: EncryptionOptions): Promise<void> {
-  if (options.encryptDataPath === true || options.tunnelPort !== undefined)
+  if (options.encryptDataPath !== undefined || options.tunnelPort !== undefined)
     await checkDaemonSupports(context, ENCRYPTION);
+}
+
+/** Call it after the settings were stored. Throws FailedPrecondition if a node that is up does not apply them. */
+export async function untilEncryptionApplied(context: Context, options: EncryptionOptions): Promise<void> {
+  const { encryptDataPath, tunnelPort } = options;
+  if (encryptDataPath === undefined && tunnelPort === undefined) return;
+  const isOn = encryptDataPath === true;
+  const isApplied = await untilTunnelApplied(context, {
+    what: "the setting",
+    isDone: ({ applied, entry }) => applied && (!isOn || entry !== undefined),
+    // A new cluster is created before its node has reported.
+    obstacle: ({ problem, support }) => (isOn && support !== undefined ? problem : ""),
+  });
+  if (isApplied && isOn) print(context, "All overlay traffic between nodes is encrypted.");
 }
 
 function port(text: string): number {

@@ -11,7 +11,8 @@ import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { addAcmeOff, changeAcme, readAcme } from "./acme.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
-import { checkEncryptionFlags } from "./encryption.ts";
+import { checkEncryptionFlags, untilEncryptionApplied } from "./encryption.ts";
+import { addTunnelKey } from "./tunnel-key.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addUnsupportedCommands } from "./unsupported.ts";
@@ -129,6 +130,7 @@ export function addSwarm(command: Command, context: Context): void {
       await changeAcme(context, acme);
       await changeWebhooks(context, webhooks);
       if (forceNewCluster) await warnAfterForcedInit(context);
+      else if (encryptDataPath === true) await untilEncryptionApplied(context, { encryptDataPath });
     });
 
   addressFlags(
@@ -160,6 +162,7 @@ export function addSwarm(command: Command, context: Context): void {
 
   addJoinToken(command, context);
   addTokenCommands(command, context);
+  addTunnelKey(command, context);
 
   const update = addAcmeOff(addSettings(command.command("update").description("Update the swarm")));
   addRedisFlags(addPoolUpdateFlags(addDashboardRouteFlag(update)))

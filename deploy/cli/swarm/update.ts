@@ -9,7 +9,13 @@ import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
-import { type EncryptionOptions, addEncryptionFlags, checkEncryptionFlags, encryptionOf } from "./encryption.ts";
+import {
+  type EncryptionOptions,
+  addEncryptionFlags,
+  checkEncryptionFlags,
+  encryptionOf,
+  untilEncryptionApplied,
+} from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -132,6 +138,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     throw error;
   }
   print(context, "Swarm updated.");
+  await untilEncryptionApplied(context, options);
   await untilRouterFlagsApplied(context, options);
   if (dashboardRoute !== undefined && dashboardRoute !== "none")
     await untilServed(context, { serviceIds: [""], quiet: false });

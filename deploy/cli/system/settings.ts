@@ -6,6 +6,7 @@ import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.
 import type { AcmeConfig } from "../../../proto/gen/route-specs.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
@@ -66,6 +67,8 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
         ["Node Prune After", nodePruneAfterMs === 0 ? "never" : printDuration(nodePruneAfterMs)],
         ["On Volume Unavailable", volumePolicyOf({ spec })],
         ["Network Isolation", String(spec.networkIsolation === true)],
+        ["Encrypt Data Path", String(spec.encryptDataPath === true)],
+        ["Tunnel Port", String(tunnelPortOf(spec))],
         ...(log === "" ? [] : [["Default Log Driver", log] as const]),
       ],
     ],
@@ -88,6 +91,8 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
       NodePruneAfter: settings.nodePruneAfterMs * NS_PER_MS,
       OnVolumeUnavailable: volumePolicyOf({ spec }),
       NetworkIsolation: spec.networkIsolation === true,
+      EncryptDataPath: spec.encryptDataPath === true,
+      TunnelPort: tunnelPortOf(spec),
     },
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },
     CAConfig: { NodeCertExpiry: settings.nodeCertExpiryMs * NS_PER_MS },

@@ -8,6 +8,8 @@ import {
   UpdateStatus_State,
 } from "../../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
+import { implementationName } from "../../../proto/model/network/encryption.ts";
 import { effectivePolicy } from "../../../proto/model/service/effective-policy.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { taskStateName } from "../../../proto/model/task/state.ts";
@@ -136,7 +138,8 @@ export function taskJson(task: NormalizedTask, specJson: typeof taskSpecJson = t
   };
 }
 
-export function nodeJson(node: NormalizedNode): Json {
+/** `entry` is the node's end of the tunnel, while that is in use. */
+export function nodeJson(node: NormalizedNode, entry?: TunnelEntry): Json {
   const { description, status, managerStatus } = node;
   return {
     ID: node.id,
@@ -146,6 +149,7 @@ export function nodeJson(node: NormalizedNode): Json {
       Labels: node.spec.labels,
       Role: roleName(node.spec.role),
       Availability: availabilityName(node.spec.availability),
+      ...(node.spec.relay === true && { Relay: true }),
     },
     Description: {
       Hostname: description.hostname,
@@ -159,6 +163,13 @@ export function nodeJson(node: NormalizedNode): Json {
       },
       Engine: compact({ EngineVersion: description.engineVersion, Labels: description.engineLabels }),
     },
+    ...(description.tunnel !== undefined && {
+      Tunnel: {
+        WireGuard: implementationName(description.tunnel),
+        PublicKey: description.tunnel.publicKey,
+        ...(entry && { BehindNAT: entry.behindNat, Relay: entry.relay }),
+      },
+    }),
     Status: compact({ State: nodeStateName(status.state), Message: status.message, Addr: status.addr }),
     ...(managerStatus === undefined
       ? {}

@@ -1,15 +1,15 @@
-// Checks the changes that turn encryption on: a new encrypted network, and the cluster's settings.
+// Checks the changes that concern encryption: a new encrypted network, the cluster's settings and a key rotation.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, tunnelPortOf } from "../../../proto/model/network/encryption.ts";
-import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { printPort } from "../../../proto/model/network/port.ts";
-import { usesTunnel } from "../../addresses/tunnel.ts";
+import { cannotEncrypt, tunnelProblem, usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
+import { hasRegistered } from "../../../proto/model/registered.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { checkEveryNode } from "../services/older-nodes.ts";
+import { type TunnelDeps, tunnelStatus } from "./tunnel.ts";
 
 const NAMED_MAX = 10;
 
@@ -25,18 +25,43 @@ export function checkNetworkEncryption(view: ReadTx, spec: NetworkSpec): void {
 }
 
 /** Call this after the new settings are written. Throws FailedPrecondition if they cannot take effect. */
-export function checkEncryptionSettings(view: ReadTx, before: ClusterSpec): void {
+export function checkEncryptionSettings(view: ReadTx, before: ClusterSpec, deps: TunnelDeps): void {
   const after = view.clusters.all()[0]?.spec;
   const isTurnedOn = after?.encryptDataPath === true && before.encryptDataPath !== true;
   if (isTurnedOn || tunnelPortOf(after) !== tunnelPortOf(before)) checkPortFree(view, tunnelPortOf(after));
   if (!isTurnedOn) return;
-  checkEveryNode(view, { level: ENCRYPTION.level, what: "--encrypt-data-path" });
+  const problems = tunnelStatus(view, deps).nodes.flatMap(({ problem }) => (problem === "" ? [] : problem));
+  if (problems.length > 0)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `--encrypt-data-path needs WireGuard on every node; ${listed(problems)}`,
+    );
   const direct = view.networks.all().flatMap(({ spec }) => (isDirect(spec) ? spec.name : []));
   if (direct.length > 0)
     throw new SwarmError(
       "FailedPrecondition",
       `--encrypt-data-path cannot cover networks with the direct datapath: remove ${shortList(direct.sort(), NAMED_MAX)} first`,
     );
+}
+
+/** Names the nodes that will get no tasks of the new network. */
+export function encryptionWarnings(view: ReadTx, spec: NetworkSpec): readonly string[] {
+  if (!hasEncryptedOption(spec)) return [];
+  const unfit = view.nodes.all().filter((node) => hasRegistered(node) && cannotEncrypt(node));
+  const problems = unfit.flatMap((node) => tunnelProblem(node) ?? []).sort();
+  return problems.length === 0 ? [] : [`not every node can use this encrypted network; ${listed(problems)}`];
+}
+
+/** Throws FailedPrecondition while nodes get no tunnel entries, which carry the request. */
+export function nextKeyGeneration(view: ReadTx): number {
+  if (!usesTunnel(view))
+    throw new SwarmError("FailedPrecondition", "no network is encrypted, so there are no tunnel keys to rotate");
+  return (view.clusters.all()[0]?.tunnelKeyGeneration ?? 0) + 1;
+}
+
+function listed(problems: readonly string[]): string {
+  const more = problems.length > NAMED_MAX ? [`and ${problems.length - NAMED_MAX} more`] : [];
+  return [...problems.slice(0, NAMED_MAX), ...more].join("; ");
 }
 
 function checkPortFree(view: ReadTx, port: number): void {

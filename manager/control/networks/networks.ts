@@ -16,8 +16,6 @@ import { Network } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
-import { hasEncryptedOption } from "../../../proto/model/network/encryption.ts";
-import { ENCRYPTED_NETWORKS } from "../../../proto/model/network/features.ts";
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE } from "../../../proto/model/task/networks.ts";
 import { allocateSubnets, poolsOf } from "../../addresses/subnets.ts";
@@ -25,7 +23,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isPredefined, networkPruneFilters, selectNetworks } from "../../../proto/model/network/filters.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
-import { checkNetworkEncryption } from "./encryption.ts";
+import { checkNetworkEncryption, encryptionWarnings } from "./encryption.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./usage.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -64,7 +62,10 @@ export async function createNetwork(
   }
   validateNetworkSpec(spec);
   await store.update((tx) => addNetwork(tx, id, spec));
-  return { network: findNetwork(store.view(), id), warnings: noEffectWarnings(spec) };
+  return {
+    network: findNetwork(store.view(), id),
+    warnings: [...noEffectWarnings(spec), ...encryptionWarnings(store.view(), spec)],
+  };
 }
 
 /** The spec must already be validated. */
@@ -72,7 +73,6 @@ export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
   if (tx.networks.byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
   checkNetworkEncryption(tx, spec);
-  if (hasEncryptedOption(spec)) tx.require(ENCRYPTED_NETWORKS);
   const allotment = allocateSubnets(tx, spec, poolsOf(tx));
   tx.networks.create(normalizeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
 }

@@ -121,7 +121,9 @@ export async function updateNode(
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
       if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
     }
-    const next = { ...node, spec: withDrainSetting(spec, node.spec) };
+    // Older clients and Docker's omit `relay`.
+    const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
+    const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
     tx.nodes.update(next);
     if (spec.drainMovesVolumes === true && drainMovesVolumes(next))
       restartDrainMoves(tx, next, () => newId(deps.random));

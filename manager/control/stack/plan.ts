@@ -6,8 +6,10 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { hasEncryptedOption, isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { withEffectiveOptions } from "../../../proto/model/network/options.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
+import { encryptionWarnings } from "../networks/encryption.ts";
 import { noEffectWarnings } from "../networks/no-effect.ts";
 import { hasSameContent } from "../secrets/stored.ts";
 import { validateFile } from "../secrets/validate.ts";
@@ -58,7 +60,11 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (network.ingress)
     throw fieldError("ingress", "a stack cannot create an ingress network: the cluster already has one");
   validateNetworkSpec(network);
-  draft.warnings.push(...noEffectWarnings(network).map((warning) => `network ${name}: ${warning}`));
+  draft.warnings.push(
+    ...[...noEffectWarnings(network), ...encryptionWarnings(draft.view, network)].map(
+      (warning) => `network ${name}: ${warning}`,
+    ),
+  );
   const [found] = draft.view.networks.byName(name);
   if (found === undefined) {
     draft.add({ kind: StepKind.NETWORK, action: Action.CREATE, name, network });
@@ -67,6 +73,8 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
   const fix = "a network cannot be changed: give it another name, or remove the stack first";
   if (network.internal && !found.spec.internal) throw fieldError("internal", `it exists and is not internal; ${fix}`);
+  if (hasEncryptedOption(network) && !isEncrypted(found.spec, draft.view.clusters.all()[0]?.spec))
+    throw fieldError("options", `it exists and is not encrypted; ${fix}`);
   // Options that have no effect are no reason to recreate a network.
   const had = withEffectiveOptions(found.spec);
   const differing = Object.entries(withEffectiveOptions(network)).filter(

@@ -18,7 +18,7 @@ import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
-import { natAdvice } from "../../addresses/tunnel.ts";
+import { natAdvice } from "../../../proto/model/network/tunnel-use.ts";
 import type { Store } from "../../store/store.ts";
 import { IMAGES_PER_NODE_MAX, ImageDirectory } from "./directory.ts";
 import { ImageInventories, checkInventory } from "./inventories.ts";

@@ -7,6 +7,8 @@ import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { AttachContainerRequest, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Attachment } from "../../../proto/gen/objects.ts";
 import { ALIASES_MAX, isValidAlias } from "../../../proto/model/network/driver.ts";
+import { isEncrypted } from "../../../proto/model/network/encryption.ts";
+import { tunnelProblem } from "../../../proto/model/network/tunnel-use.ts";
 import {
   type NormalizedAttachment,
   type NormalizedNetwork,
@@ -24,12 +26,15 @@ const NAMES_MAX = ALIASES_MAX + 3;
 
 type AttachRequest = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
 
-export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefined {
+export function findAttachable(
+  view: ReadTx,
+  { nodeId, ref }: { readonly nodeId: string; readonly ref: string },
+): NetworkEntry | undefined {
   const [network, ...more] = matchRef(ref, view.networks.all(), { nameIs: ({ spec }) => spec.name === ref });
   if (more.length > 0)
     throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
   const cluster = view.clusters.all()[0]?.spec;
-  return network && networkEntry(attachable(network), { cluster, path: pathMtu(view.nodes.all()) });
+  return network && networkEntry(attachable(view, network, nodeId), { cluster, path: pathMtu(view.nodes.all()) });
 }
 
 /** Returns the allocated addresses. */
@@ -65,7 +70,7 @@ export async function detachContainer(store: Store, which: Pick<AttachRequest, "
 function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachRequest): NormalizedAttachment {
   const network = tx.networks.get(networkId);
   if (network === undefined) throw new SwarmError("NotFound", `network ${networkId.slice(0, 80)} not found`);
-  attachable(network);
+  attachable(tx, network, nodeId);
   const old = ownAttachment(tx, { id, nodeId });
   if (old === undefined && tx.attachments.byNode(nodeId).length >= ATTACHMENTS_MAX)
     throw new SwarmError(
@@ -102,8 +107,11 @@ function ownAttachment(
   );
 }
 
-function attachable(network: NormalizedNetwork): NormalizedNetwork {
+function attachable(view: ReadTx, network: NormalizedNetwork, nodeId: string): NormalizedNetwork {
   const { name } = network.spec;
+  const node = isEncrypted(network.spec, view.clusters.all()[0]?.spec) ? view.nodes.get(nodeId) : undefined;
+  const problem = node && tunnelProblem(node);
+  if (problem !== undefined) throw new SwarmError("FailedPrecondition", `network ${name} is encrypted, but ${problem}`);
   if (network.spec.attachable) return network;
   throw new SwarmError(
     "PermissionDenied",

@@ -5,6 +5,7 @@ import { never } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
+import { isEncrypted, knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { changesHttpEndpoints, httpEndpoint } from "../../routing/entries.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -55,6 +56,8 @@ export class NetworkCatalog {
   readonly #announced = new Set<string>();
   /** Node ids. */
   readonly #goneHosts = new Set<string>();
+  /** The ids of nodes that do not know encryption. A node that changes its version opens a new stream. */
+  readonly #olderNodes = new Set<string>();
   /** Entries are built on demand and cached until they change. */
   readonly #entries = new Map<EntryKey, Entry | undefined>();
   #path: PathMtu;
@@ -66,6 +69,7 @@ export class NetworkCatalog {
     const { attachments, networks, nodes, services, tasks } = view();
     this.#path = pathMtu(nodes.all());
     this.#tunnels = tunnelEntries(view(), this.#path.tunnel);
+    for (const { description, id } of nodes.all()) if (!knowsEncryption(description)) this.#olderNodes.add(id);
     for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
     for (const service of services.all()) this.#placeService(service.id, service);
     for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
@@ -88,6 +92,8 @@ export class NetworkCatalog {
           ...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")]),
         ];
       case "node":
+        if (gone || knowsEncryption(object.description)) this.#olderNodes.delete(object.id);
+        else this.#olderNodes.add(object.id);
         return this.#observeNode(object.id);
       case "service":
         return [
@@ -99,6 +105,8 @@ export class NetworkCatalog {
       case "task": {
         const wasPlaced = this.#placed.has(object.id);
         const concerns = this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
+        if (object.kept?.networks.some(({ encrypted }) => encrypted) === true)
+          return [...concerns, ...this.#observeTunnels()];
         if (wasPlaced === this.#placed.has(object.id)) return concerns;
         return [...concerns, ...this.#observeEarlierTask(event.object)];
       }
@@ -134,6 +142,10 @@ export class NetworkCatalog {
     return [...this.#observeTunnels(), ...this.#touchEndpointsOn(nodeId)];
   }
 
+  tunnelOf(nodeId: string): TunnelEntry | undefined {
+    return this.#tunnels.get(nodeId);
+  }
+
   /** Returns the keys of all entries that the node needs. */
   keysFor(nodeId: string): readonly EntryKey[] {
     const keys = new Set<EntryKey>(
@@ -158,7 +170,8 @@ export class NetworkCatalog {
   #concerns(nodeId: string, key: EntryKey): boolean {
     const { kind, id } = parseEntryKey(key);
     const knows = (networkId: string): boolean =>
-      this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true;
+      (this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true) &&
+      !this.#isWithheld(nodeId, networkId);
     switch (kind) {
       case "node":
         return true;
@@ -175,6 +188,13 @@ export class NetworkCatalog {
       default:
         return never(kind);
     }
+  }
+
+  /** An older node would ignore `encrypted` and send in clear. Without the entry, it cannot attach to the network. */
+  #isWithheld(nodeId: string, networkId: string): boolean {
+    if (!this.#olderNodes.has(nodeId)) return false;
+    const { clusters, networks } = this.#view();
+    return isEncrypted(networks.get(networkId)?.spec, clusters.all()[0]?.spec);
   }
 
   #make(key: EntryKey): Entry | undefined {

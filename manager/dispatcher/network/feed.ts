@@ -7,6 +7,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { drainLimitMs } from "../../../proto/model/routes/drain.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import type { Store, StoreCommit } from "../../store/store.ts";
@@ -53,6 +54,7 @@ interface Subscriber {
   isStuck: boolean;
   /** As last reported by the node. */
   programPorts: readonly string[];
+  tunnelError: string;
 }
 
 export class NetworkFeed {
@@ -109,6 +111,7 @@ export class NetworkFeed {
       isLate: false,
       isStuck: false,
       programPorts: [],
+      tunnelError: "",
     };
     const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
     this.#subscribers.set(nodeId, subscriber);
@@ -146,13 +149,25 @@ export class NetworkFeed {
     return new Map([...this.#subscribers].map(([nodeId, { programPorts }]) => [nodeId, programPorts]));
   }
 
-  acknowledge(nodeId: string, sequence: number, programPorts: readonly string[] = []): void {
+  /** Returns the node's end of the tunnel, and whether the node has applied everyone's. */
+  tunnelOf(nodeId: string): Pick<NodeTunnel, "entry" | "applied" | "error"> {
+    const subscriber = this.#subscribers.get(nodeId);
+    const applied = subscriber?.isConnected === true && subscriber.subscription.hasConfirmedTopology();
+    return { entry: this.#catalog.tunnelOf(nodeId), applied, error: applied ? subscriber.tunnelError : "" };
+  }
+
+  acknowledge(
+    nodeId: string,
+    sequence: number,
+    { programPorts = [], tunnelError = "" }: Partial<Pick<Subscriber, "programPorts" | "tunnelError">> = {},
+  ): void {
     const subscriber = this.#subscribers.get(nodeId);
     if (subscriber !== undefined) {
       subscriber.subscription.acknowledge(sequence);
       subscriber.isLate = false;
       subscriber.isStuck = false;
       subscriber.programPorts = programPorts;
+      subscriber.tunnelError = tunnelError;
     }
     this.#wake();
   }

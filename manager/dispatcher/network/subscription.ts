@@ -30,6 +30,8 @@ export class NetworkSubscription {
   readonly #leaving = new Map<string, number>();
   #sequence = 0;
   #acknowledged = 0;
+  /** The sequence number of the last change to a node or a network. */
+  #topologySequence = 1;
   /** True until the initial table has been sent in full. */
   #first = true;
 
@@ -69,6 +71,7 @@ export class NetworkSubscription {
       const change = this.#change(key);
       if (change === undefined) continue;
       size += this.#sent.get(key)?.bytes.byteLength ?? key.length;
+      if (isTopology(key)) this.#topologySequence = this.#sequence + 1;
       changes.push(change);
     }
     const complete = this.#sequence === 0;
@@ -88,6 +91,11 @@ export class NetworkSubscription {
   /** Whether the node has acknowledged the current entry or does not need it. */
   hasConfirmed(key: EntryKey): boolean {
     return this.sequenceOf(key) <= this.#acknowledged;
+  }
+
+  /** Whether the node has acknowledged the current entries of all nodes and networks. */
+  hasConfirmedTopology(): boolean {
+    return this.#topologySequence <= this.#acknowledged && ![...this.#dirty].some(isTopology);
   }
 
   /** Returns the sequence number that carried the current entry: 0 if the node does not need it, infinite if unsent. */
@@ -121,6 +129,10 @@ export class NetworkSubscription {
     if (served && !this.#serves(key)) this.#leaving.set(parseEntryKey(key).id, this.#sequence + 1);
     return change;
   }
+}
+
+function isTopology(key: EntryKey): boolean {
+  return key.startsWith("node/") || key.startsWith("network/");
 }
 
 function removal(key: EntryKey): NetworkTableChange {

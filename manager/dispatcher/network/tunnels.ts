@@ -3,7 +3,7 @@
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { hasWireGuard, tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { type RelayHints, chooseRelay, isBehindNat } from "../../../proto/model/network/nat.ts";
-import { usesTunnel } from "../../addresses/tunnel.ts";
+import { usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 /** By node id. Empty while no network is encrypted. `mtu` is that of the WireGuard device. */

@@ -2,6 +2,7 @@
 // take precedence over the catalog's. Nodes that cannot report entries keep their current table.
 
 import type { ServiceEntry } from "../../../proto/gen/networks.ts";
+import { knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -45,6 +46,12 @@ export class KeptEntries implements EntrySource {
 
   entryFor(nodeId: string, key: EntryKey): Entry | undefined {
     const kept = this.#entries.get(key);
+    if (
+      kept?.entry.$case === "network" &&
+      kept.entry.value.encrypted &&
+      !knowsEncryption(this.#view().nodes.get(nodeId)?.description)
+    )
+      return undefined;
     if (kept !== undefined) return kept.nodeIds === "all" || kept.nodeIds.has(nodeId) ? kept.entry : undefined;
     const entry = this.#catalog.entryFor(nodeId, key);
     if (this.#claims.size === 0 || entry?.$case !== "service") return entry;
@@ -60,9 +67,11 @@ export class KeptEntries implements EntrySource {
         for (const claim of claimsOf(kept.service)) claims.add(claim);
       }
       for (const value of kept?.networks ?? []) {
-        const known = entries.get(`network/${value.id}`)?.nodeIds;
-        if (known instanceof Set) known.add(nodeId);
-        else entries.set(`network/${value.id}`, { entry: { $case: "network", value }, nodeIds: new Set([nodeId]) });
+        const known = entries.get(`network/${value.id}`);
+        const nodeIds = known?.nodeIds instanceof Set ? known.nodeIds.add(nodeId) : new Set([nodeId]);
+        // One node's report must not turn encryption off for the others.
+        const entry = known === undefined || value.encrypted ? ({ $case: "network", value } as const) : known.entry;
+        entries.set(`network/${value.id}`, { entry, nodeIds });
       }
     }
     this.#entries = entries;

@@ -6,6 +6,7 @@ import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import { Cluster, type NetworkAttachment, Task, TaskVolumes } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { GONE_MESSAGE, restoreHoldOf, writesLocalVolume } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -84,7 +85,10 @@ function isTaken(view: ReadTx, id: string): boolean {
 
 function keptTask(view: ReadTx, reported: NormalizedTask): NormalizedTask {
   const task = reported.serviceId === "" ? unidentified(view, reported) : reported;
-  const networks = (task.kept?.networks ?? []).filter(({ id }) => view.networks.get(id) === undefined);
+  const cluster = view.clusters.all()[0]?.spec;
+  const networks = (task.kept?.networks ?? [])
+    .filter(({ id }) => view.networks.get(id) === undefined)
+    .map((entry) => ({ ...entry, encrypted: entry.encrypted || isEncrypted(entry, cluster) }));
   // A task that was stopping continues to stop. A task that was waiting to start never ran, so there is nothing to
   // keep.
   const isWanted =

@@ -7,7 +7,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { natAdvice } from "../../addresses/tunnel.ts";
+import { natAdvice } from "../../../proto/model/network/tunnel-use.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { ImageSources } from "../images/sources.ts";

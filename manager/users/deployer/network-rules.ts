@@ -11,6 +11,7 @@ import type {
 import {
   BRIDGE_DRIVER,
   DATAPATH_OPTION,
+  ENCRYPTED_OPTION,
   HOST_DRIVER,
   MTU_OPTION,
   NULL_DRIVER,
@@ -34,7 +35,7 @@ export const NETWORK_RULES: Rules<NetworkSpec, Scope> = {
   },
   options: (options, { review }) => {
     for (const [key, value] of Object.entries(options))
-      if (key !== MTU_OPTION && !(key === DATAPATH_OPTION && value === "vxlan"))
+      if (key !== MTU_OPTION && key !== ENCRYPTED_OPTION && !(key === DATAPATH_OPTION && value === "vxlan"))
         review.adminOnly(`network option ${key}`);
   },
   internal: "any",

@@ -25,6 +25,11 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
   ),
 });
 
+export const tunnelSupport: Mask<TunnelSupport> = maskOf<TunnelSupport>()(
+  ["implementation", "publicKey", "nextPublicKey", "localAddr", "ownAddrs"],
+  {},
+);
+
 export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.NodeDescription>()(
   ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown", "userNamespaces"],
   {
@@ -32,7 +37,7 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
     resources,
     dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
     volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),
-    tunnel: maskOf<TunnelSupport>()(["implementation", "publicKey", "nextPublicKey", "localAddr", "ownAddrs"], {}),
+    tunnel: tunnelSupport,
   },
 );
 

@@ -3,6 +3,8 @@
 import { defined } from "../../../proto/base/assert.ts";
 import type { GetRouteCaResponse } from "../../../proto/gen/certificates.ts";
 import type * as Control from "../../../proto/gen/control.ts";
+import type { NodeTunnel, TunnelStatus } from "../../../proto/gen/tunnel-control.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import type { Figures, StatsMessage, Traffic, Usage } from "../../../proto/gen/figures.ts";
 import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
 import { type Service, Task } from "../../../proto/gen/objects.ts";
@@ -15,7 +17,7 @@ import { reasonFor } from "../../control/why/reason.ts";
 import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
-import { file, network, node } from "./objects.ts";
+import { file, network, node, tunnelSupport } from "./objects.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
@@ -34,6 +36,19 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     maskOf<Control.ListNodesResponse>()(["warnings"], {
       nodes: each(node),
       programPorts: each(maskOf<Control.ProgramPort>()(["serviceId", "serviceName", "port", "nodes"], {})),
+    }),
+  getTunnel: () =>
+    maskOf<TunnelStatus>()(["inUse"], {
+      nodes: each(
+        maskOf<NodeTunnel>()(["nodeId", "name", "down", "problem", "applied"], {
+          error: (text) => (text === "" ? "" : HIDDEN),
+          support: tunnelSupport,
+          entry: maskOf<TunnelEntry>()(
+            ["address", "publicKey", "nextPublicKey", "port", "mtu", "rotateKey", "behindNat", "localAddr", "relay"],
+            {},
+          ),
+        }),
+      ),
     }),
   listClusterVolumes: () =>
     maskOf<ListClusterVolumesResponse>()([], {

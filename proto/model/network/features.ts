@@ -1,6 +1,7 @@
 // The stored features of encrypted networks. proto/model/features.ts lists them with the others.
 
 import type { Feature } from "../feature-finder.ts";
+import { ENCRYPTED_OPTION } from "./driver.ts";
 
 /** Every node reports it, so it must not be what prevents a downgrade. */
 export const TUNNEL_SUPPORT: Feature = {
@@ -23,7 +24,13 @@ export const ENCRYPTION: Feature = {
   otherwise: "refuse",
 };
 
-/** An older leader would ignore the network's option. */
-export const ENCRYPTED_NETWORKS: Feature = { level: 3, what: "an encrypted network", fields: [], otherwise: "refuse" };
+/** An older leader would ignore the network's option, whatever its value is. */
+const ENCRYPTED_NETWORKS = ["Network.spec", "DeploymentStep.network"].map((spec): Feature => ({
+  level: 3,
+  what: "an encrypted network",
+  fields: [],
+  word: { list: `${spec}.options.${ENCRYPTED_OPTION}`, pattern: /^/ },
+  otherwise: "refuse",
+}));
 
-export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION, ENCRYPTED_NETWORKS];
+export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION, ...ENCRYPTED_NETWORKS];

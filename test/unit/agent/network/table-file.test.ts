@@ -22,7 +22,7 @@ test("changes are saved at once, and a torn append loses only itself", async (t)
     const [before, appliesTo] = [size(), table.sequence];
     const changes = [{ action, item: { $case: "endpoint", value: { taskId, name: "x".repeat(200) } } }];
     const changed = table.take(NetworkTableMessage.fromPartial({ appliesTo, resultsIn: appliesTo + 1, changes }));
-    file.note(() => table.encode(), table.encodeChanges(changed));
+    file.note(table, changed);
     await eventually(() => (size() > before ? true : undefined));
   };
   const idsIn = (message: NetworkTableMessage) => {
@@ -42,4 +42,23 @@ test("changes are saved at once, and a torn append loses only itself", async (t)
     writeFileSync(path, bytes.subarray(0, length));
     assert.deepEqual(idsIn(await file.read()), ["b"], `${length} bytes`);
   }
+});
+
+test("earlier releases cannot decode a table while it has an encrypted network", async (t) => {
+  const dir = mkdtempSync(`${tmpdir()}/table-`);
+  t.after(() => rmSync(dir, { recursive: true }));
+  const file = new TableFile({ dir, clock: { ...systemClock, after: () => () => undefined }, logger });
+  const table = new NetworkTableCopy();
+  const save = async (encrypted: boolean) => {
+    const changes = [{ item: { $case: "network", value: { id: "n", encrypted } } } as const];
+    const changed = table.take(NetworkTableMessage.fromPartial({ complete: true, resultsIn: 1, changes }));
+    assert.ok(changed);
+    file.note(table, changed);
+    await file.flush();
+    assert.deepEqual(await file.read(), NetworkTableMessage.decode(table.encode()));
+    return readFileSync(`${dir}/table`);
+  };
+  const [guarded, plain] = [await save(true), await save(false)];
+  assert.throws(() => NetworkTableMessage.decode(guarded), /wire type/);
+  assert.equal(NetworkTableMessage.decode(plain).changes.length, 1);
 });

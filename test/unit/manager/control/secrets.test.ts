@@ -121,6 +121,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   removeNetwork: { ref: "network" },
   pruneNetworks: { filters: [] },
   networkDoctor: {},
+  getTunnel: {},
   createService: { spec: webSpec() },
   listServices: { filters: [] },
   getService: { ref: "service" },

@@ -26,6 +26,7 @@ const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
   [/:\d+: service \S+ undefined (network|volume)/, [35, 71, 72, 85, 86, 136, 196, 197, 225, 246, 282]],
   [/:\d+: invalid (type|mount)/, [22, 24, 26, 28, 36]],
   [/name "_default" is not valid/, [230]],
+  [/config name "\S+" is not valid: only 64 /, [296]],
   [/it must be "IP NAME \[NAME/, [92]],
   [/invalid characters for a local volume name/, [236]],
 ];

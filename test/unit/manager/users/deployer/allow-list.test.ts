@@ -156,6 +156,7 @@ for (const [pattern, spec] of DENIED)
 const NETWORKS: readonly (readonly [RegExp | undefined, Fields])[] = [
   [undefined, { internal: true, attachable: true, ipv6: true, options: { "com.docker.network.driver.mtu": "1400" } }],
   [undefined, { driver: "bridge", ipam: [{ subnet: "10.200.0.0/24" }] }],
+  [undefined, { options: { encrypted: "" } }],
   [/network driver macvlan/, { driver: "macvlan", options: { parent: "eth0" }, ipam: [{ subnet: "10.200.0.0/24" }] }],
   [/network option tsswarm.datapath/, { options: { "tsswarm.datapath": "direct" } }],
   [/subnet 203.0.113.0\/24, which does not fit/, { ipam: [{ subnet: "203.0.113.0/24" }] }],

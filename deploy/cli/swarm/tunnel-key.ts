@@ -1,0 +1,66 @@
+// `tsswarm swarm tunnel-key`: lists the nodes' public WireGuard keys, or has every node replace its key.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
+import { implementationName } from "../../../proto/model/network/encryption.ts";
+import { ENCRYPTION } from "../../../proto/model/network/features.ts";
+import { type Context, print, warn } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { table } from "../format/table.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
+import { failureOf, untilTunnelApplied } from "./tunnel-wait.ts";
+
+export function addTunnelKey(command: Command, context: Context): void {
+  command
+    .command("tunnel-key")
+    .description("Display or rotate the nodes' WireGuard keys for encrypted networks")
+    .option("-d, --detach", "Exit immediately instead of waiting for the rotation to converge")
+    .option("--rotate", "Make every node replace its key")
+    .action(async ({ detach = false, rotate = false }: { detach?: boolean; rotate?: boolean }) => {
+      if (detach && !rotate) throw new SwarmError("InvalidArgument", "--detach requires --rotate");
+      await checkDaemonSupports(context, ENCRYPTION);
+      await (rotate ? rotateKeys(context, { detach }) : listKeys(context));
+    });
+}
+
+async function listKeys(context: Context): Promise<void> {
+  const { nodes } = await (await context.control()).getTunnel({}, { signal: context.signal });
+  const rows = nodes.map((node) => [
+    node.name,
+    implementationName(node.support),
+    node.support?.publicKey || "-",
+    statusOf(node),
+  ]);
+  print(context, table([["NODE", "WIREGUARD", "PUBLIC KEY", "STATUS"], ...rows]));
+  for (const problem of nodes.map((node) => node.problem || failureOf(node)))
+    if (problem !== "") warn(context, `WARNING: ${problem}`);
+}
+
+function statusOf({ applied, down, entry, error, problem }: NodeTunnel): string {
+  if (problem !== "") return "Unsupported";
+  if (entry === undefined) return "Unused";
+  if (down) return entry.rotateKey ? "Down, rotates on return" : "Down";
+  if (error !== "") return "Failed";
+  if (entry.rotateKey) return "Rotating";
+  return applied ? "Ready" : "Updating";
+}
+
+async function rotateKeys(context: Context, { detach }: { readonly detach: boolean }): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  await retryOnConflict(async () => {
+    const version = (await control.getCluster({}, { signal })).meta?.version ?? 0;
+    const tokens = { rotateWorkerToken: false, rotateManagerToken: false };
+    await control.updateCluster({ version, spec: undefined, ...tokens, rotateTunnelKeys: true }, { signal });
+  });
+  print(context, "Rotating the tunnel keys.");
+  if (detach) return;
+  const isComplete = await untilTunnelApplied(context, {
+    what: "the key rotation",
+    isDone: ({ entry }) => entry?.rotateKey === false,
+    progress: ({ entry, name }) => `${name}: ${entry?.publicKey ?? ""}`,
+    skips: ({ problem }) => problem !== "",
+  });
+  if (isComplete) print(context, "Tunnel keys rotated.");
+}

@@ -1,0 +1,56 @@
+// Tests the commands that wait for the nodes' tunnels: what they print, and when they fail.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster } from "../../../../proto/gen/objects.ts";
+import { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
+import { VersionResponse } from "../../../../proto/gen/local.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
+import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
+
+type Change = Parameters<typeof NodeTunnel.fromPartial>[0];
+
+function node(name: string, change: Change = {}): NodeTunnel {
+  const keys = {
+    support: { implementation: 1, publicKey: `${name}-key` },
+    entry: { publicKey: `${name}-key` },
+  } as const;
+  return NodeTunnel.fromPartial({ nodeId: name, name, applied: true, ...keys, ...change });
+}
+
+/** Each poll takes 40 s and gets the next status. The last one repeats. */
+function run(line: string, ...statuses: readonly (readonly NodeTunnel[])[]): Promise<CommandOutcome> {
+  let polls = 0;
+  const cluster = () => Promise.resolve(Cluster.create());
+  return runCommand(line.split(" "), {
+    now: () => polls * 40_000,
+    local: { version: () => Promise.resolve(VersionResponse.create({ version: VERSION })) },
+    control: {
+      getCluster: cluster,
+      updateCluster: cluster,
+      getTunnel: () => Promise.resolve({ inUse: true, nodes: statuses[Math.min(polls++, statuses.length - 1)] ?? [] }),
+    },
+  });
+}
+
+const BEHIND = { entry: { rotateKey: true } };
+
+test("a rotation prints each node as it finishes, and names those that are down", async () => {
+  const [down, old] = [node("w2", { ...BEHIND, down: true }), node("w3", { problem: "too old", entry: undefined })];
+  const rest = [node("m1"), down, old];
+  assert.deepEqual(await run("swarm tunnel-key --rotate", [node("w1", BEHIND), ...rest], [node("w1"), ...rest]), {
+    code: 0,
+    out: "Rotating the tunnel keys.\nm1: m1-key\nw1: w1-key\nTunnel keys rotated.\n",
+    err: "WARNING: these nodes are down, and will apply the key rotation when they return: w2\n",
+  });
+  assert.match((await run("swarm tunnel-key", rest)).out, /^w2 +kernel +w2-key +Down, rotates on return$/m);
+});
+
+test("the wait fails for a node that does not confirm, or cannot start its tunnel", async () => {
+  const silent = await run("swarm update --encrypt-data-path", [node("m1"), node("w1", { applied: false })]);
+  assert.deepEqual([silent.code, silent.out], [1, "Swarm updated.\n"]);
+  assert.match(silent.err, /^the setting is saved, but not every node has applied it; no confirmation from w1:/);
+  const failed = await run("swarm update --encrypt-data-path", [node("w1", { error: "the port is in use" })]);
+  assert.equal(failed.code, 1);
+  assert.match(failed.err, /node w1 cannot start its tunnel: the port is in use$/m);
+});

@@ -1,0 +1,99 @@
+// Tests when the control API accepts encrypted networks and --encrypt-data-path, and what it stores.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
+import { NodeSpec, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
+import { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { LOCAL, create, make, spec } from "../../../support/network-control.ts";
+import { StackCluster } from "../../../support/stack-cluster.ts";
+import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
+import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+
+const ENCRYPTED = { options: { encrypted: "" } };
+const DIRECT = { options: { "tsswarm.datapath": "direct" } };
+const ON = { encryptDataPath: true };
+
+test("the setting names the nodes that cannot encrypt, and does not raise the format level until it is accepted", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  for (const each of [withWireGuard("a"), withoutWireGuard("b"), olderNode("c")]) await cluster.register(each);
+  const storedKey = () => cluster.store.view().nodes.get("a")?.description.tunnel?.publicKey;
+  await assert.rejects(cluster.update(ON), {
+    code: "FailedPrecondition",
+    message:
+      "--encrypt-data-path needs WireGuard on every node; node b has no WireGuard: install wireguard-go on b; node c runs 0.2.0: upgrade node c to tsswarm 0.3.0 or later",
+  });
+  assert.deepEqual([cluster.store.needsLevel < 3, storedKey()], [true, undefined]);
+  for (const name of ["b", "c"]) await cluster.register(withWireGuard(name));
+  await cluster.update(ON);
+  assert.deepEqual([cluster.store.needsLevel, storedKey()?.length], [3, 44]);
+});
+
+test("an encrypted network needs format level 3, and warns about the nodes that cannot use it", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  for (const each of [withWireGuard("a"), olderNode("c")]) await cluster.register(each);
+  const request = { spec: spec("secret", ENCRYPTED) };
+  const leader = { level: 2, version: "0.2.0", addr: "m1" };
+  assert.throws(() => checkLeaderSupports({ name: "createNetwork", request }, leader), /an encrypted network needs/);
+  const { warnings } = await cluster.control.createNetwork(request, LOCAL);
+  assert.deepEqual(warnings, [
+    "not every node can use this encrypted network; node c runs 0.2.0: upgrade node c to tsswarm 0.3.0 or later",
+  ]);
+  assert.equal(cluster.store.needsLevel, 3);
+});
+
+test("direct networks and encryption exclude each other, in either order", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const { control } = cluster;
+  const both = { options: { ...ENCRYPTED.options, ...DIRECT.options } };
+  await assert.rejects(make(control, "x", both), /the direct datapath cannot be encrypted/);
+  await make(control, "fast", DIRECT);
+  await assert.rejects(cluster.update(ON), /direct datapath: remove fast first$/);
+  await control.removeNetwork({ ref: "fast" }, LOCAL);
+  await cluster.update(ON);
+  await assert.rejects(make(control, "fast", DIRECT), /the cluster has --encrypt-data-path/);
+});
+
+test("the tunnel's port is reserved only while it is used, and is never taken from a service", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const { control } = cluster;
+  const publish = (name: string, publishedPort: number) =>
+    create(control, name, { ports: [{ publishedPort, targetPort: 53, protocol: PortConfig_Protocol.UDP }] });
+  await publish("dns", 4_797);
+  const taken = /the tunnel's port 4797\/udp is published by service dns: .* --tunnel-port/;
+  await assert.rejects(make(control, "secret", ENCRYPTED), taken);
+  await assert.rejects(cluster.update(ON), taken);
+  await assert.rejects(cluster.update({ tunnelPort: 4_789 }), /is the data path port/);
+  await cluster.update({ tunnelPort: 5_000 });
+  await make(control, "secret", ENCRYPTED);
+  await assert.rejects(publish("other", 5_000), /port 5000\/udp is reserved by the cluster/);
+  await assert.rejects(cluster.update({ tunnelPort: 4_797 }), taken);
+});
+
+test("clients that do not know the settings keep them", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const { control, store } = cluster;
+  await cluster.register(withWireGuard("a"));
+  const settings = () => [store.view().clusters.all()[0]?.spec].flatMap((s) => [s?.encryptDataPath, s?.tunnelPort]);
+  await cluster.update({ ...ON, tunnelPort: 5_000 });
+  await cluster.update({ taskHistoryLimit: 3 });
+  assert.deepEqual(settings(), [true, 5_000]);
+  await cluster.update({ encryptDataPath: false, tunnelPort: 4_797 });
+  assert.deepEqual(settings(), [undefined, undefined]);
+  const relays = [];
+  for (const relay of [true, undefined, false]) {
+    const version = store.view().nodes.get("a")?.meta.version ?? 0;
+    relays.push((await control.updateNode({ id: "a", version, spec: NodeSpec.create({ relay }) }, LOCAL)).spec?.relay);
+  }
+  assert.deepEqual(relays, [true, true, undefined]);
+});
+
+test("a stack fails if it asks to encrypt a network that exists in clear", async () => {
+  const cluster = new StackCluster();
+  const stack = (name: string, options: Record<string, string>) =>
+    StackSpec.create({ name: "shop", networks: [{ name, options }] });
+  await cluster.deploy(stack("shop_old", {}));
+  await assert.rejects(cluster.send(stack("shop_old", ENCRYPTED.options)), /it exists and is not encrypted/);
+  for (let again = 0; again < 2; again += 1) await cluster.deploy(stack("shop_new", ENCRYPTED.options));
+  assert.deepEqual(cluster.fake.view.networks.byName("shop_new")[0]?.spec.options, ENCRYPTED.options);
+});

@@ -1,0 +1,147 @@
+// Tests the tunnel in the network table: who gets encrypted networks, whose keys count, and key rotation.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { beginHold } from "../../../../manager/backup/restore-hold.ts";
+import { checkDescription } from "../../../../manager/dispatcher/check-description.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import { NetworkEntry } from "../../../../proto/gen/networks.ts";
+import { DataPath, type NodeDescription } from "../../../../proto/gen/objects.ts";
+import { addTask } from "../../../support/cluster-state.ts";
+import { LOCAL, make } from "../../../support/network-control.ts";
+import { type Agent, TunnelCluster } from "../../../support/tunnel-cluster.ts";
+import { newKey, olderNode, withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+
+const ENCRYPTED = { options: { encrypted: "" } };
+
+const tunnelOf = ({ table }: Agent, nodeId: string) => table.nodes.get(nodeId)?.tunnel;
+const networksOf = ({ table }: Agent) =>
+  Object.fromEntries([...table.networks.values()].map(({ encrypted, mtu, name }) => [name, [encrypted, mtu]]));
+
+async function attach(cluster: TunnelCluster, nodeId: string, networkId: string): Promise<void> {
+  await addTask(cluster.store, `on${nodeId}`, { nodeId, networks: [{ networkId, addresses: ["10.0.0.9/16"] }] });
+  await cluster.settle();
+}
+
+test("nodes have a tunnel only while a network is encrypted, and its MTU allows for the widest overhead", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const description = withWireGuard("a");
+  const a = await cluster.register(description);
+  await cluster.register(withoutWireGuard("b"));
+  assert.equal(tunnelOf(a, "a"), undefined);
+  const id = await make(cluster.control, "secret", { options: { encrypted: "false" } });
+  await attach(cluster, "a", id);
+  assert.deepEqual(networksOf(a), { ingress: [false, 1_450], secret: [true, 1_390] });
+  const { address, mtu, port, publicKey } = tunnelOf(a, "a") ?? {};
+  assert.deepEqual([address, mtu, port, publicKey], ["10.57.0.2", 1_440, 4_797, description.tunnel?.publicKey]);
+  assert.equal(tunnelOf(a, "b"), undefined);
+  await cluster.register({ ...withWireGuard("c"), dataPath: DataPath.create({ addr: "fd00::3", mtu: 9_000 }) });
+  assert.deepEqual([tunnelOf(a, "a")?.mtu, networksOf(a)["secret"]], [1_420, [true, 1_370]]);
+  await cluster.store.update((tx) => tx.tasks.remove("ona"));
+  await cluster.control.removeNetwork({ ref: id }, LOCAL);
+  await cluster.settle();
+  assert.equal(tunnelOf(a, "a"), undefined);
+});
+
+test("the setting covers ingress, and a node has applied it once it acknowledges", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const a = await cluster.register(withWireGuard("a"));
+  const status = async () => (await cluster.control.getTunnel({}, LOCAL)).nodes.map((n) => [n.applied, n.error]);
+  await a.acknowledge();
+  assert.deepEqual(await status(), [[true, ""]]);
+  await cluster.update({ encryptDataPath: true, tunnelPort: 5_000 });
+  assert.deepEqual([networksOf(a), tunnelOf(a, "a")?.port], [{ ingress: [true, 1_390] }, 5_000]);
+  assert.deepEqual(await status(), [[false, ""]]);
+  await a.acknowledge("the port is in use");
+  assert.deepEqual(await status(), [[true, "the port is in use"]]);
+  await cluster.update({ encryptDataPath: false });
+  assert.deepEqual([networksOf(a), tunnelOf(a, "a")], [{ ingress: [false, 1_450] }, undefined]);
+  assert.deepEqual(await status(), [[false, ""]]);
+});
+
+test("a downgraded node gets no encrypted network, cannot attach to one, and cannot register with the setting", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  await cluster.register(withWireGuard("a"));
+  const id = await make(cluster.control, "secret", { ...ENCRYPTED, attachable: true });
+  await attach(cluster, "a", id);
+  const { context, sessionId, table } = await cluster.register(olderNode("a"));
+  assert.deepEqual([table.networks.has(id), table.endpoints.size, table.networks.size], [false, 0, 1]);
+  const { attachContainer, findAttachable } = cluster.dispatcher.networkHandlers;
+  const message = /^network secret is encrypted, but node a runs 0\.2\.0: upgrade node a to tsswarm 0\.3\.0/;
+  await assert.rejects(async () => findAttachable({ sessionId, ref: "secret" }, context), { message });
+  const request = { sessionId, id: "a".repeat(64), networkId: id, names: ["x"], asked: [] };
+  await assert.rejects(attachContainer(request, context), { message });
+  assert.ok((await cluster.register(withWireGuard("a"))).table.networks.has(id));
+  await cluster.update({ encryptDataPath: true });
+  await assert.rejects(cluster.register(olderNode("a")), {
+    code: "FailedPrecondition",
+    message: /^the cluster has --encrypt-data-path, .* a runs 0\.2\.0: upgrade it$/,
+  });
+});
+
+test("malformed keys and addresses are rejected", () => {
+  const key = newKey();
+  const lowOrder = [Buffer.alloc(32), Buffer.from([1, ...Buffer.alloc(31)])].map((bytes) => bytes.toString("base64"));
+  // The last one decodes to the same bytes as `key`.
+  const respelled = `${key.slice(0, 42)}${String.fromCharCode(key.charCodeAt(42) + 1)}=`;
+  for (const bad of ["x", `${key}\n`, ...lowOrder, respelled])
+    for (const change of [{ publicKey: bad }, { nextPublicKey: bad }])
+      assert.throws(() => checkDescription(withWireGuard("a", change)), /as its WireGuard key/);
+  assert.throws(() => checkDescription(withWireGuard("a", { localAddr: "224.0.0.1" })), /as its local address/);
+  checkDescription(withWireGuard("a", { publicKey: key, localAddr: "192.168.1.2" }));
+});
+
+test("a node cannot take another's current or next key", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const [publicKey, nextPublicKey] = [newKey(), newKey()];
+  const a = await cluster.register(withWireGuard("a", { publicKey, nextPublicKey }));
+  await make(cluster.control, "secret", ENCRYPTED);
+  for (const taken of [publicKey, nextPublicKey]) {
+    await cluster.register(withWireGuard("b", { nextPublicKey: taken }));
+    assert.equal(tunnelOf(a, "b")?.nextPublicKey, "");
+    await cluster.register(withWireGuard("b", { publicKey: taken }));
+    assert.equal(tunnelOf(a, "b"), undefined);
+    assert.deepEqual([tunnelOf(a, "a")?.publicKey, tunnelOf(a, "a")?.nextPublicKey], [publicKey, nextPublicKey]);
+  }
+  assert.match((await cluster.control.getTunnel({}, LOCAL)).nodes[1]?.problem ?? "", /key of another node/);
+});
+
+test("a node is asked to rotate until it reports a new key", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const [publicKey, next] = [newKey(), newKey()];
+  const a = await cluster.register(withWireGuard("a"));
+  const rotates = async (description: NodeDescription) => {
+    await cluster.register(description);
+    return tunnelOf(a, description.hostname)?.rotateKey;
+  };
+  await assert.rejects(cluster.update(undefined, true), /^SwarmError: no network is encrypted/);
+  await make(cluster.control, "secret", ENCRYPTED);
+  assert.equal(await rotates(withWireGuard("b", { publicKey })), false);
+  await cluster.update(undefined, true);
+  assert.equal(tunnelOf(a, "b")?.rotateKey, true);
+  await cluster.register(withoutWireGuard("b"));
+  assert.equal(await rotates(withWireGuard("b", { publicKey })), true, "the old key after a gap is not new");
+  assert.equal(await rotates(withWireGuard("b", { publicKey, nextPublicKey: next })), true);
+  assert.equal(await rotates(withWireGuard("b", { publicKey: next })), false);
+  assert.equal(await rotates(withWireGuard("c")), false, "a node that joins later has a new key");
+  assert.equal(tunnelOf(a, "a")?.rotateKey, true);
+});
+
+test("during a restore hold, a network that the backup lacks stays encrypted and keeps its tunnel", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const agents = [];
+  for (const each of [withWireGuard("a"), withWireGuard("b"), olderNode("c")])
+    agents.push(await cluster.register(each));
+  await cluster.store.update((tx) => tx.require({ level: 3, what: "", fields: [], otherwise: "refuse" }));
+  await beginHold(cluster.store, { nodeId: "a", advertiseAddr: "10.0.0.1:2377", random: seededRandom(1) });
+  for (const nodeId of ["a", "b", "c"]) {
+    const networks = [NetworkEntry.create({ id: "lost", name: "lost", encrypted: nodeId === "b" })];
+    await addTask(cluster.store, `on${nodeId}`, { nodeId, kept: { service: undefined, networks, createdAtMs: 0 } });
+  }
+  await cluster.settle();
+  assert.deepEqual(
+    agents.map(({ table }) => table.networks.get("lost")?.encrypted),
+    [true, true, undefined],
+  );
+  assert.ok(agents[0]?.table.nodes.get("b")?.tunnel);
+});
