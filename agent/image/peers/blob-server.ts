@@ -43,7 +43,9 @@ const CHUNK_BYTES_MAX = 1_048_576;
 export class BlobServer {
   readonly handlers: Handlers<BlobsService>;
   readonly #options: BlobServerOptions;
-  /** The number of reads in progress, by node. */
+  /** The number of calls in progress, by node, including those that wait for the leader's permission. */
+  readonly #calls = new Map<string, number>();
+  /** The same for permitted calls. Invariant: at most NODES_MAX nodes. */
   readonly #readers = new Map<string, number>();
 
   constructor(options: BlobServerOptions) {
@@ -58,30 +60,22 @@ export class BlobServer {
       throw new SwarmError("InvalidArgument", `invalid offset ${request.offset}: must not be negative`);
     const { nodeId } = caller;
     const { rights } = this.#options;
-    const leave = this.#enter(nodeId);
-    try {
-      yield KEEPALIVE;
+    using held = new DisposableStack();
+    if (this.#isFullFor(nodeId) || (this.#calls.get(nodeId) ?? 0) >= READS_OF_NODE_MAX) throw busy();
+    held.defer(count(this.#calls, nodeId));
+    yield KEEPALIVE;
+    await rights.check(nodeId, request.image, signal);
+    if (this.#isFullFor(nodeId)) throw busy();
+    held.defer(count(this.#readers, nodeId));
+    for await (const chunk of this.#part(request, signal)) {
+      // Permission may be revoked during a large transfer.
       await rights.check(nodeId, request.image, signal);
-      for await (const chunk of this.#part(request, signal)) {
-        // Permission may be revoked during a large transfer.
-        await rights.check(nodeId, request.image, signal);
-        yield chunk;
-      }
-    } finally {
-      leave();
+      yield chunk;
     }
   }
 
-  #enter(nodeId: string): () => void {
-    const reads = this.#readers.get(nodeId) ?? 0;
-    if (reads === 0 ? this.#readers.size >= NODES_MAX : reads >= READS_OF_NODE_MAX)
-      throw new SwarmError("ResourceExhausted", "this node is serving images to too many nodes: try another one");
-    this.#readers.set(nodeId, reads + 1);
-    return () => {
-      const rest = (this.#readers.get(nodeId) ?? 0) - 1;
-      if (rest > 0) this.#readers.set(nodeId, rest);
-      else this.#readers.delete(nodeId);
-    };
+  #isFullFor(nodeId: string): boolean {
+    return !this.#readers.has(nodeId) && this.#readers.size >= NODES_MAX;
   }
 
   /** Waits for content that has not arrived yet. */
@@ -148,6 +142,20 @@ export class BlobServer {
       void pieces.return?.().catch(() => undefined);
     }
   }
+}
+
+function busy(): SwarmError {
+  return new SwarmError("ResourceExhausted", "this node is serving images to too many nodes: try another one");
+}
+
+/** Adds one to a node's count until the returned function is called. */
+function count(counts: Map<string, number>, nodeId: string): () => void {
+  counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
+  return () => {
+    const rest = (counts.get(nodeId) ?? 0) - 1;
+    if (rest > 0) counts.set(nodeId, rest);
+    else counts.delete(nodeId);
+  };
 }
 
 const KEEPALIVE: BlobChunk = BlobChunk.create();

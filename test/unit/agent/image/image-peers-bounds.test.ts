@@ -282,6 +282,24 @@ test("an expired grant aborts transfers in progress", async () => {
   assert.equal(got, 60);
 });
 
+test("a node takes no place until the leader has allowed its read, and its checks are limited", async () => {
+  const over = new AbortController();
+  const check = (nodeId: string): Promise<void> =>
+    nodeId === "member" ? Promise.resolve() : abortable(new Promise<never>(() => undefined), over.signal);
+  const held = new MemoryContent();
+  held.put(IMAGE.digest, IMAGE.manifest);
+  const server = new BlobServer({ held, rights: { check }, fetchOf: () => undefined, clock: new ManualClock() });
+  const read = (nodeId: string): Promise<BlobChunk[]> =>
+    Array.fromAsync(server.handlers.read({ image: IMAGE.digest, digest: IMAGE.digest, offset: 0 }, as(nodeId)));
+  const removed = Array.from({ length: NODES_MAX * 16 }, (_, at) => read(`removed${at % NODES_MAX}`));
+  const ended = Promise.allSettled(removed);
+  await settled();
+  await assert.rejects(read("removed0"), { code: "ResourceExhausted" });
+  assert.equal((await read("member")).at(-1)?.data.length, IMAGE.manifest.length);
+  over.abort(new SwarmError("PermissionDenied", "removed"));
+  await ended;
+});
+
 test("a node serves a few peers at a time, and rejects the next immediately", async () => {
   const { clock, server } = serverOf();
   const over = new AbortController();
