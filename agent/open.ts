@@ -292,6 +292,7 @@ export async function openAgentComponents(
   const registries: RegistryClient = new RegistryClient({
     ...options.registries,
     mirrorLogins: hostCredentials,
+    strict: options.strict,
     clock,
     random,
     logger: logger.child("registries"),

@@ -12,6 +12,7 @@ export const STRICT_CHECKS = {
   "exec-arguments": "Omits the arguments of exec commands from events",
   "link-local": "Blocks traffic from containers to link-local addresses, such as a cloud's metadata service",
   "pids-limit": "Limits the processes of containers that set no limit",
+  "registry-tls": "Verifies the token servers and redirect targets of insecure registries",
 } as const;
 
 export type StrictCheck = keyof typeof STRICT_CHECKS;

@@ -1,12 +1,23 @@
-// Keeps requests that are made for a deployer away from addresses that only the node itself can reach. The rule applies
+// Keeps requests away from addresses that only the node itself can reach. The rule applies
 // to the address that is dialed, so neither a redirect nor a name that changes its answer gets past it.
 
 import { lookup } from "node:dns/promises";
 import { BlockList, type LookupFunction, isIP, isIPv6 } from "node:net";
-import type { LookupAddress } from "node:dns";
 
-/** Returns true for an IP address that must not be dialed. */
-export type AddressRule = (address: string) => boolean;
+export interface AddressRule {
+  /** Returns true for an IP address that must not be dialed. */
+  (address: string): boolean;
+  /** Ends the error message: who may reach the address, or how to allow it. */
+  readonly advice?: string;
+  /** Names that go to a proxy are not looked up first, which is slow on a host that has no DNS of its own. */
+  readonly trustsProxy?: boolean;
+}
+
+/** Returns the IP addresses of a name. */
+export type Resolver = (host: string) => Promise<readonly string[]>;
+
+export const systemResolver: Resolver = async (host) =>
+  (await lookup(host, { all: true })).map(({ address }) => address);
 
 const NODE_LOCAL = new BlockList();
 // Linux connects the unspecified address to the host itself. These also match as IPv4-mapped IPv6 addresses.
@@ -27,23 +38,27 @@ export function isNodeLocal(address: string): boolean {
 export class ForbiddenAddress extends Error {
   readonly code = "FORBIDDEN_ADDRESS";
 
-  constructor(host: string) {
-    super(`${host} is a loopback or link-local address of the node, which only admins may reach`);
+  constructor(host: string, { advice = "which only admins may reach" }: AddressRule) {
+    super(`${host} is a loopback or link-local address of the node, ${advice}`);
   }
 }
 
 /** Resolves a name or an IP address. Throws ForbiddenAddress if any of its addresses is forbidden. */
-async function permittedAddresses(host: string, forbids: AddressRule): Promise<LookupAddress[]> {
-  const addresses = await lookup(host, { all: true });
-  if (addresses.some(({ address }) => forbids(address))) throw new ForbiddenAddress(host);
+async function permittedAddresses(host: string, forbids: AddressRule, resolve: Resolver): Promise<readonly string[]> {
+  const addresses = await resolve(host);
+  if (addresses.some((address) => forbids(address))) throw new ForbiddenAddress(host, forbids);
   return addresses;
 }
 
 /** The `lookup` option for a direct connection. Node does not call it for an IP address, so also call `checkHost`. */
-export function guardedLookup(forbids: AddressRule): LookupFunction {
+export function guardedLookup(forbids: AddressRule, resolve: Resolver = systemResolver): LookupFunction {
   return (host, { all }, done) => {
-    permittedAddresses(host, forbids).then(
-      (found) => (all === true ? done(null, found) : done(null, found[0]?.address ?? "", found[0]?.family)),
+    permittedAddresses(host, forbids, resolve).then(
+      (addresses) => {
+        const found = addresses.map((address) => ({ address, family: isIP(address) }));
+        if (all === true) done(null, found);
+        else done(null, found[0]?.address ?? "", found[0]?.family);
+      },
       (error: unknown) => done(error as Error, ""),
     );
   };
@@ -55,12 +70,16 @@ export function guardedLookup(forbids: AddressRule): LookupFunction {
  */
 export async function checkHost(
   host: string,
-  { forbids, isProxied }: { readonly forbids: AddressRule; readonly isProxied: boolean },
+  {
+    forbids,
+    isProxied,
+    resolve = systemResolver,
+  }: { readonly forbids: AddressRule; readonly isProxied: boolean; readonly resolve?: Resolver },
 ): Promise<void> {
   if (isIP(host) !== 0) {
-    if (forbids(host)) throw new ForbiddenAddress(host);
-  } else if (isProxied)
-    await permittedAddresses(host, forbids).catch((error: unknown) => {
+    if (forbids(host)) throw new ForbiddenAddress(host, forbids);
+  } else if (isProxied && forbids.trustsProxy !== true)
+    await permittedAddresses(host, forbids, resolve).catch((error: unknown) => {
       if (error instanceof ForbiddenAddress) throw error;
     });
 }

@@ -8,8 +8,9 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { ImageReference } from "../../../proto/model/image/reference.ts";
+import type { Strict } from "../../../proto/model/strict.ts";
 import type { BlobProgress, Descriptor, Origin, OutgoingImage, Registries } from "../content.ts";
-import type { AddressRule } from "./address-rule.ts";
+import { type AddressRule, type Resolver, systemResolver } from "./address-rule.ts";
 import { Certificates } from "./certificates.ts";
 import { type Endpoint, Endpoints, HUB } from "./endpoints.ts";
 import { RegistryError } from "./registry-error.ts";
@@ -38,6 +39,9 @@ export interface RegistryClientOptions {
    * addresses that this rule forbids only for a configured mirror.
    */
   readonly forbids?: AddressRule;
+  readonly strict?: Strict;
+  /** Defaults to the host's. */
+  readonly resolve?: Resolver;
   /** Defaults to Docker's, /etc/docker/certs.d. */
   readonly certificatesDir?: string;
   /** Docker Hub's registry. Defaults to https://registry-1.docker.io/. */
@@ -62,16 +66,22 @@ export class RegistryClient implements Registries {
   constructor(options: RegistryClientOptions) {
     const { certificatesDir = "/etc/docker/certs.d", hub = "https://registry-1.docker.io/" } = options;
     this.options = options;
-    const { forbids, settings } = options;
+    const { forbids, resolve = systemResolver, settings, strict } = options;
     this.#certificates = new Certificates(certificatesDir, { isAnonymous: forbids !== undefined });
-    this.#endpoints = new Endpoints({ ...options, certificates: this.#certificates, hub });
+    this.#endpoints = new Endpoints({
+      ...options,
+      certificates: this.#certificates,
+      hub,
+      resolve,
+      isStrict: forbids !== undefined || strict?.has("registry-tls") === true,
+      onWarning: (text) => this.#warn(text),
+    });
     this.#transport = new Transport({
       ...options,
       ruleFor: ({ origin }) =>
         settings.mirrors.some((mirror) => new URL(mirror).origin === origin) ? undefined : forbids,
     });
-    const isListed = (server: URL): Promise<boolean> => this.#endpoints.isListed(server);
-    this.#tokens = new Tokens({ transport: this.#transport, clock: options.clock, isListed });
+    this.#tokens = new Tokens({ transport: this.#transport, clock: options.clock });
   }
 
   resolve(reference: ImageReference, login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor> {
@@ -126,7 +136,7 @@ export class RegistryClient implements Registries {
         return { identityToken: "" };
       }
       // Not every registry accepts a token without a scope for /v2/, so being issued a token is proof enough.
-      const request = { challenge, login, scopes: [], registry: base, tls: endpoint.tls };
+      const request = { challenge, login, scopes: [], registry: base, routeTo: endpoint.routeTo };
       return { identityToken: (await this.#tokens.request(request, true, signal)).refreshToken };
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
@@ -173,7 +183,7 @@ export class RegistryClient implements Registries {
     };
     const authenticated = async (mirror: Endpoint, signal: AbortSignal): Promise<readonly EndpointClient[]> => {
       if (this.options.forbids !== undefined) return [];
-      if (!(await abortable(this.#endpoints.acceptsCredentials(mirror), signal))) return [];
+      if (!this.#endpoints.acceptsCredentials(mirror)) return [];
       const logins = (await this.options.mirrorLogins?.(mirror.name, signal)) ?? [];
       return logins.map((own) => this.#line(mirror, own));
     };
@@ -182,7 +192,11 @@ export class RegistryClient implements Registries {
       path,
       sources: new Sources({ lines, trying: this.options, troubles: this.#troubles, authenticated, onWarning }),
       transport: this.#transport,
-      publicTls: () => this.#certificates.verified(),
+      foreignRoute: async (url) => ({
+        ...(await (await this.#endpoints.registry(domain)).routeTo(url)),
+        tls: await this.#certificates.verified(),
+        onUnverified: undefined,
+      }),
     });
   }
 

@@ -32,6 +32,15 @@ export function connectionError(error: unknown, method: string, url: URL): Regis
   });
 }
 
+/** Whether a connection failed because the server's certificate was rejected. */
+export function isCertificateError(error: unknown): boolean {
+  return (
+    error instanceof RegistryError &&
+    error.status === 0 &&
+    (UNKNOWN_AUTHORITY.has(error.code) || error.code.includes("CERT_"))
+  );
+}
+
 function reasonOf(error: unknown, code: string, { host, hostname }: URL): string {
   const directory = `/etc/docker/certs.d/${host}`;
   if (code === "ENOTFOUND") return `lookup ${hostname}: no such host`;

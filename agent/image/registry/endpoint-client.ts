@@ -1,6 +1,7 @@
 // Sends requests to one endpoint as one user, handling the choice of TLS or plain HTTP, auth challenges, tokens and
 // redirects. Passwords and tokens are sent only to the endpoint's own origin.
 
+import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { HttpResponse } from "./response.ts";
@@ -47,13 +48,13 @@ const PINGS_MAX = 1_000;
 export class PingCache {
   readonly #known = new Map<string, { readonly ping: PingResult; readonly untilMs: number }>();
 
-  get({ bases, tls }: Endpoint, nowMs: number): PingResult | undefined {
-    const known = this.#known.get(`${bases[0].href} ${tls.id}`);
+  get({ bases, route }: Endpoint, nowMs: number): PingResult | undefined {
+    const known = this.#known.get(`${bases[0].href} ${route.tls.id}`);
     return known !== undefined && nowMs < known.untilMs ? known.ping : undefined;
   }
 
-  set({ bases, tls }: Endpoint, ping: PingResult | undefined, nowMs: number): void {
-    const key = `${bases[0].href} ${tls.id}`;
+  set({ bases, route }: Endpoint, ping: PingResult | undefined, nowMs: number): void {
+    const key = `${bases[0].href} ${route.tls.id}`;
     this.#known.delete(key);
     if (ping !== undefined) this.#known.set(key, { ping, untilMs: nowMs + PING_TTL_MS });
     const [oldest] = this.#known.keys();
@@ -131,8 +132,8 @@ export class EndpointClient {
   }
 
   async #ping(base: URL, signal: AbortSignal): Promise<PingResult> {
-    const { tls } = this.endpoint;
-    const answer = await this.#deps.transport.send({ method: "GET", url: new URL("v2/", base), tls }, signal);
+    const { route } = this.endpoint;
+    const answer = await this.#deps.transport.send({ method: "GET", url: new URL("v2/", base), ...route }, signal);
     const isForTls = answer.status === 400 && base.protocol === "http:";
     if (answer.status >= 500 || answer.status === 429 || isForTls)
       throw await this.#fault(answer, { base, challenge: undefined });
@@ -150,7 +151,7 @@ export class EndpointClient {
   ): Promise<string | undefined> {
     const { ping, challenge, scopes, afterMs } = options;
     if (challenge === undefined) return undefined;
-    const request = { challenge, login: this.#login, scopes, registry: ping.base, tls: this.endpoint.tls };
+    const request = { challenge, login: this.#login, scopes, registry: ping.base, routeTo: this.endpoint.routeTo };
     return this.#deps.tokens.authorization(request, afterMs, signal);
   }
 
@@ -169,7 +170,8 @@ export class EndpointClient {
     for (let redirects = 0; ; redirects += 1) {
       const isOwn = url.origin === ping.base.origin;
       const own = authorization !== undefined && isOwn ? { authorization } : {};
-      const sent = { method, url, headers: { ...headers, ...own }, tls: this.endpoint.tls };
+      const route = await abortable(this.endpoint.routeTo(url), signal);
+      const sent = { method, url, headers: { ...headers, ...own }, ...route };
       let answer = await this.#deps.transport.send(body === undefined ? sent : { ...sent, body }, signal);
       if (!isOwn) answer = await this.#anonymously({ sent, answer, scopes: call.scopes }, signal);
       this.#warn(answer);
@@ -197,7 +199,7 @@ export class EndpointClient {
       await answer.drop();
       // The repository may have another name there.
       const scopes = challenge.parameters["scope"]?.split(" ") ?? first.scopes;
-      const request = { challenge, login: undefined, scopes, registry: sent.url, tls: sent.tls };
+      const request = { challenge, login: undefined, scopes, registry: sent.url, routeTo: this.endpoint.routeTo };
       const authorization = await this.#deps.tokens.authorization(request, afterMs, signal).catch((error: unknown) => {
         throw error instanceof RegistryError ? this.#redirected(error, sent.url) : error;
       });

@@ -1,19 +1,27 @@
-// Finds a registry's endpoints: its own address, preceded by any Docker Hub mirrors. Decides which endpoints may be
-// used without a valid certificate.
+// Finds a registry's endpoints: its own address, preceded by any Docker Hub mirrors. Decides which servers may be
+// used without a valid certificate. If that depends on an address, only that address is dialed.
 
-import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import type { Certificates, TlsSettings } from "./certificates.ts";
+import { type Resolver, isNodeLocal } from "./address-rule.ts";
+import type { Certificates } from "./certificates.ts";
 import { type Environment, bareHost, isInCidr, isLoopback, proxyFor } from "./proxy.ts";
 import type { RegistrySettings } from "./settings.ts";
+import type { Route } from "./transport.ts";
+
+export interface ServerRoute extends Route {
+  /** Whether the operator has listed the server as insecure, by its name or by the addresses that are dialed. */
+  readonly isListed: boolean;
+}
 
 export interface Endpoint {
   /** The display name: "docker.io", "mirror.example:5000". */
   readonly name: string;
   /** Each ends in "/". The second is the plain HTTP fallback, present only where that is allowed. */
   readonly bases: readonly [URL, URL?];
-  readonly tls: TlsSettings;
+  readonly route: ServerRoute;
+  /** Returns the route for any URL that the endpoint refers to, such as a token server or a redirect. */
+  readonly routeTo: (url: URL) => Promise<ServerRoute>;
   /** A mirror never receives Docker Hub credentials. */
   readonly isMirror: boolean;
 }
@@ -26,6 +34,10 @@ export interface EndpointsOptions {
   readonly environment: Environment;
   /** The URL of Docker Hub's registry. */
   readonly hub: string;
+  readonly resolve: Resolver;
+  /** Whether the servers that an insecure registry refers to need a valid certificate. */
+  readonly isStrict: boolean;
+  readonly onWarning: (text: string) => void;
 }
 
 export class Endpoints {
@@ -50,56 +62,91 @@ export class Endpoints {
       const tls = await (isLoopback(bareHost(url.hostname))
         ? certificates.unverified(url.host)
         : certificates.verified());
-      return { name: HUB, bases: [url], tls, isMirror: false };
+      return this.#endpoint({ name: HUB, bases: [url], route: { tls, isListed: false }, isMirror: false });
     }
     if (!URL.canParse(`https://${domain}/`))
       throw new SwarmError("InvalidArgument", `invalid registry address "${domain}": bad host or port`);
     const url = new URL(`https://${domain}/`);
-    if (!(await this.#isInsecure(url, domain))) {
-      return { name: domain, bases: [url], tls: await certificates.verified(domain), isMirror: false };
-    }
-    return {
-      name: domain,
-      bases: [url, new URL(`http://${domain}/`)],
-      tls: await certificates.unverified(domain),
-      isMirror: false,
-    };
-  }
-
-  /** Whether the operator has listed a server as insecure, by its name or by all its addresses. */
-  async isListed(url: URL): Promise<boolean> {
-    const { insecure } = this.#options.settings;
-    if (insecure.includes(url.host) || (url.port === "" && insecure.includes(`${url.host}:80`))) return true;
-    const addresses = await this.#addresses(url);
-    return addresses.length > 0 && addresses.every((address) => insecure.some((block) => isInCidr(address, block)));
+    const insecure = await this.#insecure(url, { name: domain, includesLoopback: true });
+    const route = insecure ?? { tls: await certificates.verified(domain), isListed: false };
+    const bases: Endpoint["bases"] = insecure === undefined ? [url] : [url, new URL(`http://${domain}/`)];
+    return this.#endpoint({ name: domain, bases, route, isMirror: false });
   }
 
   /** Whether a mirror may be sent its own credentials. An http URL alone does not allow that. */
-  async acceptsCredentials({ bases: [url] }: Endpoint): Promise<boolean> {
-    return url.protocol === "https:" || isLoopback(bareHost(url.hostname)) || (await this.isListed(url));
+  acceptsCredentials({ bases: [url], route }: Endpoint): boolean {
+    return url.protocol === "https:" || isLoopback(bareHost(url.hostname)) || route.isListed;
   }
 
   async #mirror(url: URL): Promise<Endpoint> {
     const { certificates } = this.#options;
-    const isUnverified = url.protocol === "http:" || (await this.#isInsecure(url));
-    const tls = await (isUnverified ? certificates.unverified(url.host) : certificates.verified(url.host));
-    return { name: url.host, bases: [url], tls, isMirror: true };
+    const route = (await this.#insecure(url, { name: url.host, includesLoopback: true })) ?? {
+      tls: await (url.protocol === "http:" ? certificates.unverified(url.host) : certificates.verified(url.host)),
+      isListed: false,
+    };
+    return this.#endpoint({ name: url.host, bases: [url], route, isMirror: true });
   }
 
-  /** Matches by name, or by an address in an insecure CIDR range. `domain` includes the port as the user wrote it. */
-  async #isInsecure(url: URL, domain = url.host): Promise<boolean> {
-    const { insecure } = this.#options.settings;
-    if (insecure.includes(domain.toLowerCase())) return true;
-    const addresses = await this.#addresses(url);
-    return addresses.some((address) => isLoopback(address) || insecure.some((block) => isInCidr(address, block)));
+  #endpoint(own: Omit<Endpoint, "routeTo">): Endpoint {
+    const isOwn = (url: URL): boolean => own.bases.some((base) => base?.origin === url.origin);
+    return { ...own, routeTo: (url) => (isOwn(url) ? Promise.resolve(own.route) : this.#referred(url, own)) };
+  }
+
+  /** Another server is judged by its own name and addresses. It shares only the endpoint's certs.d directory. */
+  async #referred(url: URL, { bases: [base], name, route }: Omit<Endpoint, "routeTo">): Promise<ServerRoute> {
+    const { certificates, isStrict, onWarning } = this.#options;
+    const host = bareHost(base.hostname);
+    // A new lookup would let a remote registry's name server choose the answer.
+    const isLocal =
+      host === "localhost" || (route.addresses ?? [host]).every((each) => isIP(each) !== 0 && isNodeLocal(each));
+    const insecure = await this.#insecure(url, { name: url.host, includesLoopback: isLocal });
+    if (insecure !== undefined)
+      return { ...insecure, tls: route.tls.isVerified ? await certificates.unverified(name) : route.tls };
+    const onUnverified = (): Route["tls"] => {
+      onWarning(
+        `the certificate of ${url.host} is not valid, and is accepted only because the insecure registry ${name} refers to it: put its CA in /etc/docker/certs.d/${name}, or add --insecure-registry ${url.host} (strict check "registry-tls")`,
+      );
+      return route.tls;
+    };
+    return {
+      tls: route.tls.isVerified ? route.tls : await certificates.verified(name),
+      isListed: false,
+      isRemote: !isLocal,
+      onUnverified: !isStrict && (route.isListed || base.protocol === "http:") ? onUnverified : undefined,
+    };
+  }
+
+  /**
+   * Returns the route to a server that is listed by name, or has an address in an insecure range. `name` includes the
+   * port as the user wrote it.
+   */
+  async #insecure(
+    url: URL,
+    { includesLoopback, name }: { readonly name: string; readonly includesLoopback: boolean },
+  ): Promise<ServerRoute | undefined> {
+    const { certificates, settings } = this.#options;
+    const names = [name.toLowerCase(), ...(url.protocol === "http:" && url.port === "" ? [`${url.host}:80`] : [])];
+    const isNamed = names.some((each) => settings.insecure.includes(each));
+    const blocks = settings.insecure.filter((entry) => entry.includes("/"));
+    if (!isNamed && blocks.length === 0 && !includesLoopback) return undefined;
+    const isListed = (address: string): boolean => blocks.some((block) => isInCidr(address, block));
+    const all = await this.#addresses(url);
+    if (isNamed) {
+      const isLocal = all.length > 0 && all.every(isLoopback);
+      return { tls: await certificates.unverified(name), addresses: isLocal ? all : undefined, isListed: true };
+    }
+    const addresses = all.filter((address) => isListed(address) || (includesLoopback && isLoopback(address)));
+    if (addresses.length === 0) return undefined;
+    return { tls: await certificates.unverified(name), addresses, isListed: addresses.every(isListed) };
   }
 
   async #addresses(url: URL): Promise<readonly string[]> {
+    const { environment, resolve } = this.#options;
     const host = bareHost(url.hostname);
     if (isIP(host) !== 0) return [host];
     // Behind a proxy, the name may not resolve correctly on this host.
-    if (proxyFor(url, this.#options.environment) !== undefined) return [];
-    const addresses = await lookup(host, { all: true }).catch(() => []);
-    return addresses.map(({ address }) => address);
+    if (proxyFor(url, environment) !== undefined) return [];
+    // The connection reports a failed lookup.
+    return resolve(host).catch(() => []);
   }
 }

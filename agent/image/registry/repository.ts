@@ -2,14 +2,14 @@
 // validated here. sources.ts chooses the endpoint.
 
 import { createHash } from "node:crypto";
+import { abortable } from "../../../proto/base/abort.ts";
 import type { Descriptor, ManifestBytes } from "../content.ts";
 import type { HttpResponse } from "./response.ts";
 import { RegistryError } from "./registry-error.ts";
 import type { EndpointClient, EndpointRequest } from "./endpoint-client.ts";
 import { MANIFEST_TYPES, isForeign, manifestType } from "./manifest-types.ts";
 import type { Sources } from "./sources.ts";
-import type { TlsSettings } from "./certificates.ts";
-import type { Transport } from "./transport.ts";
+import type { Route, Transport } from "./transport.ts";
 
 /** No real image has a larger manifest. */
 export const MANIFEST_BYTES_MAX = 8_388_608;
@@ -23,7 +23,7 @@ export interface RepositoryOptions {
   readonly sources: Sources;
   /** For non-distributable layers, which are hosted elsewhere. */
   readonly transport: Transport;
-  readonly publicTls: () => Promise<TlsSettings>;
+  readonly foreignRoute: (url: URL) => Promise<Route>;
 }
 
 export class Repository {
@@ -128,9 +128,10 @@ export class Repository {
     if (!isForeign(mediaType)) return undefined;
     for (const text of urls.slice(0, 10)) {
       if (!URL.canParse(text) || !/^https?:/i.test(text)) continue;
-      const tls = await this.#options.publicTls();
+      const url = new URL(text);
+      const route = await abortable(this.#options.foreignRoute(url), signal);
       try {
-        const answer = await this.#options.transport.send({ method: "GET", url: new URL(text), headers, tls }, signal);
+        const answer = await this.#options.transport.send({ method: "GET", url, headers, ...route }, signal);
         if (answer.status === 200 || answer.status === 206) return answer;
         await answer.drop();
       } catch (error) {

@@ -7,10 +7,10 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { REDIRECTS_MAX, isRedirect, locationOf, tooManyRedirects } from "./redirects.ts";
 import type { HttpResponse } from "./response.ts";
-import type { TlsSettings } from "./certificates.ts";
 import type { Challenge } from "./challenge.ts";
+import type { Endpoint, ServerRoute } from "./endpoints.ts";
 import { RegistryError, errorOfResponse } from "./registry-error.ts";
-import { type RealmContext, checkRealm } from "./realm.ts";
+import { checkRealm } from "./realm.ts";
 import type { HttpRequest, Transport } from "./transport.ts";
 
 export interface TokenRequest {
@@ -20,7 +20,11 @@ export interface TokenRequest {
   readonly scopes: readonly string[];
   /** The registry that sent the challenge. */
   readonly registry: URL;
-  readonly tls: TlsSettings;
+  readonly routeTo: Endpoint["routeTo"];
+}
+
+interface TokenServer extends ServerRoute {
+  readonly url: URL;
 }
 
 export interface IssuedToken {
@@ -40,13 +44,12 @@ const CLIENT = "tsswarm";
 /** The statuses returned by token servers that do not support the OAuth2 POST request. */
 const OLD_FORM: ReadonlySet<number> = new Set([400, 401, 404, 405]);
 
-export interface TokensOptions extends Pick<RealmContext, "isListed"> {
+export interface TokensOptions {
   readonly transport: Transport;
   readonly clock: Clock;
 }
 
 export class Tokens {
-  readonly #isListed: RealmContext["isListed"];
   readonly #transport: Transport;
   readonly #clock: Clock;
   /**
@@ -57,7 +60,6 @@ export class Tokens {
   readonly #inFlight = new Map<string, Promise<void>>();
 
   constructor(options: TokensOptions) {
-    this.#isListed = options.isListed;
     this.#transport = options.transport;
     this.#clock = options.clock;
   }
@@ -107,7 +109,7 @@ export class Tokens {
   /** Requests a token. With `isLogin`, also requests a refresh token to replace the password. Throws RegistryError. */
   async request(request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
     const { login } = request;
-    const realm = await this.#check(request.challenge.parameters["realm"] ?? "", request);
+    const realm = await abortable(tokenServer(request.challenge.parameters["realm"] ?? "", request), signal);
     if (login !== undefined && login.identityToken !== "") {
       try {
         return await this.#post(realm, request, login.identityToken, signal);
@@ -118,8 +120,13 @@ export class Tokens {
     return this.#get(realm, request, isLogin, signal);
   }
 
-  async #post(realm: URL, request: TokenRequest, refreshToken: string, signal: AbortSignal): Promise<IssuedToken> {
-    const { challenge, scopes, tls } = request;
+  async #post(
+    realm: TokenServer,
+    request: TokenRequest,
+    refreshToken: string,
+    signal: AbortSignal,
+  ): Promise<IssuedToken> {
+    const { challenge, scopes } = request;
     const form = new URLSearchParams({
       grant_type: "refresh_token",
       refresh_token: refreshToken,
@@ -130,12 +137,12 @@ export class Tokens {
     const bytes = Buffer.from(form.toString());
     const body = { sizeBytes: bytes.length, read: () => [bytes] };
     const headers = { "content-type": "application/x-www-form-urlencoded" };
-    return this.#send({ method: "POST", url: realm, headers, body, tls }, request, signal);
+    return this.#send({ ...realm, method: "POST", headers, body }, request, signal);
   }
 
-  async #get(realm: URL, request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
-    const { challenge, login, scopes, tls } = request;
-    const url = new URL(realm);
+  async #get(realm: TokenServer, request: TokenRequest, isLogin: boolean, signal: AbortSignal): Promise<IssuedToken> {
+    const { challenge, login, scopes } = request;
+    const url = new URL(realm.url);
     const { service } = challenge.parameters;
     if (service !== undefined) url.searchParams.set("service", service);
     for (const scope of scopes) url.searchParams.append("scope", scope);
@@ -146,11 +153,7 @@ export class Tokens {
       url.searchParams.set("client_id", CLIENT);
     }
     const headers = authorization === undefined ? {} : { authorization };
-    return this.#send({ method: "GET", url, headers, tls }, request, signal);
-  }
-
-  #check(realm: string, { login, registry }: TokenRequest): Promise<URL> {
-    return checkRealm(realm, { registry, hasCredentials: login !== undefined, isListed: this.#isListed });
+    return this.#send({ ...realm, method: "GET", url, headers }, request, signal);
   }
 
   /** Follows redirects, each to a valid token server. Credentials stay on the host that the registry named. */
@@ -165,7 +168,9 @@ export class Tokens {
         const message = `token server ${first.url.host} redirects to ${location.host}, which is not sent credentials`;
         throw new RegistryError(message, { status: 401, code: "UNAUTHORIZED", isTransient: false });
       }
-      call = { ...call, url: await this.#check(location.href, request) };
+      const { body, headers = {}, method } = first;
+      const next = await abortable(tokenServer(location.href, request), signal);
+      call = { ...next, method, headers, ...(body === undefined ? {} : { body }) };
     }
     throw tooManyRedirects(first.url);
   }
@@ -188,6 +193,14 @@ export class Tokens {
       lifeS: lifeS > 0 ? lifeS : LIFE_S,
     };
   }
+}
+
+async function tokenServer(realm: string, { login, registry, routeTo }: TokenRequest): Promise<TokenServer> {
+  // The check and the connection share one lookup.
+  let route: ServerRoute | undefined;
+  const isListed = async (server: URL): Promise<boolean> => (route = await routeTo(server)).isListed;
+  const url = await checkRealm(realm, { registry, hasCredentials: login !== undefined, isListed });
+  return { ...(route ?? (await routeTo(url))), url };
 }
 
 function parsed(body: Buffer): Readonly<Record<string, unknown>> {

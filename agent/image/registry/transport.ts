@@ -8,9 +8,16 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { connectionError } from "./connection-error.ts";
+import { connectionError, isCertificateError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
-import { type AddressRule, checkHost, guardedLookup } from "./address-rule.ts";
+import {
+  type AddressRule,
+  type Resolver,
+  checkHost,
+  guardedLookup,
+  isNodeLocal,
+  systemResolver,
+} from "./address-rule.ts";
 import { type Environment, bareHost, proxyFor } from "./proxy.ts";
 import { httpAgent } from "./http-agent.ts";
 import { IdleTimeout } from "./idle-timeout.ts";
@@ -21,13 +28,23 @@ export interface HttpRequestBody {
   read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
-export interface HttpRequest {
+/** How to connect to a server. */
+export interface Route {
+  /** Used for https. */
+  readonly tls: TlsSettings;
+  /** If set, the connection goes directly to one of these, and the name is not resolved again. */
+  readonly addresses?: readonly string[] | undefined;
+  /** The server must not be at a loopback or link-local address. */
+  readonly isRemote?: boolean;
+  /** Returns the settings for a second attempt, after the server's certificate was rejected. */
+  readonly onUnverified?: (() => TlsSettings) | undefined;
+}
+
+export interface HttpRequest extends Route {
   readonly method: "GET" | "HEAD" | "POST" | "PUT";
   readonly url: URL;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: HttpRequestBody;
-  /** Used for https. */
-  readonly tls: TlsSettings;
 }
 
 export interface TransportOptions {
@@ -35,6 +52,7 @@ export interface TransportOptions {
   readonly environment: Environment;
   /** Returns the rule for the addresses of a URL's server, if there is one. */
   readonly ruleFor?: (url: URL) => AddressRule | undefined;
+  readonly resolve?: Resolver;
 }
 
 /** Covers DNS, the TCP connection and the TLS handshake. */
@@ -54,6 +72,11 @@ const IDLE_CONNECTIONS_MAX = 8;
 const IDLE_MS = 30_000;
 const AGENTS_MAX = 100;
 
+const REMOTE_ONLY: AddressRule = Object.assign((address: string) => isNodeLocal(address), {
+  advice: "which a remote registry cannot refer to. To allow that, list it with --insecure-registry",
+  trustsProxy: true,
+});
+
 /** The server closed a pooled connection just as it was reused. */
 class Stale extends RegistryError {}
 
@@ -61,11 +84,13 @@ export class Transport {
   readonly #clock: Clock;
   readonly #environment: Environment;
   readonly #ruleFor: TransportOptions["ruleFor"];
+  readonly #resolve: Resolver;
   /** Invariant: at most AGENTS_MAX, the oldest is evicted first. */
   readonly #agents = new Map<string, Agent>();
 
   constructor(options: TransportOptions) {
     this.#ruleFor = options.ruleFor;
+    this.#resolve = options.resolve ?? systemResolver;
     this.#clock = options.clock;
     this.#environment = options.environment;
   }
@@ -76,20 +101,32 @@ export class Transport {
    */
   async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const { method, url } = call;
-    const forbids = this.#ruleFor?.(url);
+    const forbids = this.#rule(call);
     if (forbids !== undefined) {
-      const isProxied = proxyFor(url, this.#environment) !== undefined;
-      const checked = checkHost(bareHost(url.hostname), { forbids, isProxied }).catch((error: unknown) => {
-        throw connectionError(error, method, url);
-      });
+      const isProxied = this.#proxy(call) !== undefined;
+      const checked = checkHost(bareHost(url.hostname), { forbids, isProxied, resolve: this.#resolve }).catch(
+        (error: unknown) => {
+          throw connectionError(error, method, url);
+        },
+      );
       await abortable(checked, signal);
     }
     try {
       return await this.#send(call, signal);
     } catch (error) {
+      if (call.onUnverified !== undefined && isCertificateError(error))
+        return await this.send({ ...call, tls: call.onUnverified(), onUnverified: undefined }, signal);
       if (!(error instanceof Stale)) throw error;
       return await this.#send(call, signal);
     }
+  }
+
+  #rule({ isRemote = false, url }: HttpRequest): AddressRule | undefined {
+    return this.#ruleFor?.(url) ?? (isRemote ? REMOTE_ONLY : undefined);
+  }
+
+  #proxy({ addresses, url }: HttpRequest): string | undefined {
+    return addresses === undefined ? proxyFor(url, this.#environment) : undefined;
   }
 
   async #send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
@@ -160,20 +197,22 @@ export class Transport {
     return answered;
   }
 
-  #agent({ url, tls }: HttpRequest): Agent {
+  #agent(call: HttpRequest): Agent {
+    const { addresses, tls, url } = call;
     const isTls = url.protocol === "https:";
-    const proxy = proxyFor(url, this.#environment);
-    const forbids = proxy === undefined ? this.#ruleFor?.(url) : undefined;
-    const key = JSON.stringify([isTls ? tls.id : "", proxy, forbids === undefined]);
+    const proxy = this.#proxy(call);
+    const forbids = proxy === undefined ? this.#rule(call) : undefined;
+    const key = JSON.stringify([isTls ? tls.id : "", proxy, forbids === undefined, addresses]);
     const known = this.#agents.get(key);
     if (known !== undefined) return known;
+    const resolve = addresses === undefined ? this.#resolve : () => Promise.resolve(addresses);
     const route = { url, proxy, clock: this.#clock };
     const agent = httpAgent(route, {
       keepAlive: true,
       maxFreeSockets: IDLE_CONNECTIONS_MAX,
       timeout: IDLE_MS,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
-      ...(forbids === undefined ? {} : { lookup: guardedLookup(forbids) }),
+      lookup: guardedLookup(forbids ?? (() => false), resolve),
       ...(isTls ? { secureContext: tls.context, rejectUnauthorized: tls.isVerified } : {}),
     });
     const [oldest] = this.#agents;

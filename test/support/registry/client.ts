@@ -30,6 +30,10 @@ export function testClient(options: Partial<RegistryClientOptions> = {}): TestCl
     random: seededRandom(1),
     logger: silentLogger,
     certificatesDir: "/nonexistent",
+    resolve: (host) =>
+      host === "localhost"
+        ? Promise.resolve(["127.0.0.1"])
+        : Promise.reject(Object.assign(new Error(`no such host ${host}`), { code: "ENOTFOUND" })),
     hub: "http://127.0.0.1:1/",
     ...options,
   });

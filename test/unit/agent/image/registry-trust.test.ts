@@ -1,0 +1,106 @@
+// Tests that neither a DNS answer nor a registry can turn off TLS verification for another server, or send a pull to
+// the node's own addresses. Every server is a mock on loopback.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { RegistryClientOptions } from "../../../../agent/image/registry/client.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { parseImageReference } from "../../../../proto/model/image/reference.ts";
+import { parseStrict } from "../../../../proto/model/strict.ts";
+import { makeCertificates } from "../../../support/registry/certificates.ts";
+import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
+import { type MockOptions, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
+import { sampleImage } from "../../../support/registry/sample-image.ts";
+import { startSocksProxy } from "../../../support/socks-proxy.ts";
+
+const signal = new AbortController().signal;
+const image = sampleImage();
+const { server: tls } = await makeCertificates();
+const webAt = (host: string) => parseImageReference(`${host}/library/web:1`);
+
+async function serve(t: TestContext, options: MockOptions = {}) {
+  const registry = await startMockRegistry(options);
+  t.after(() => registry.close());
+  registry.content.add("library/web", "1", image);
+  return { ...registry, port: Number(new URL(registry.url).port) };
+}
+
+/** Proxy settings under which every name except localhost is a remote server: the mock at `port`. */
+async function remote(t: TestContext, port: number): Promise<RegistryClientOptions["environment"]> {
+  const url = `socks5://${(await startSocksProxy(t, port)).host}`;
+  return { HTTP_PROXY: url, HTTPS_PROXY: url };
+}
+
+test("an unverified connection goes to the addresses that made it so, whatever DNS answers later", async (t) => {
+  const other = await serve(t, { access: { kind: "basic", username: "anna", password: "a" } });
+  let lookups = 0;
+  const resolve = () => Promise.resolve([lookups++ === 0 ? "127.0.0.2" : "127.0.0.1"]);
+  const host = `r.test:${other.port}`;
+  const { client } = testClient({ resolve });
+  await assert.rejects(client.logIn(loginOf(host, "anna", "a"), signal), /127\.0\.0\.2.*connection refused/);
+  assert.deepEqual(other.calls(), []);
+});
+
+test("a proxy, which would resolve the name again, is not used for such a connection", async (t) => {
+  const other = await serve(t);
+  const { HTTP_PROXY } = await remote(t, other.port);
+  const { client } = testClient({ resolve: () => Promise.resolve(["127.0.0.2"]), environment: { HTTP_PROXY } });
+  await assert.rejects(client.resolve(webAt(`r.test:${other.port}`), undefined, signal), /connection refused/);
+  assert.deepEqual(other.calls(), []);
+});
+
+test("a loopback registry's token server and storage are verified", async (t) => {
+  const other = await serve(t, { tls });
+  const { client } = testClient({ environment: await remote(t, other.port) });
+  const access = { kind: "token", username: "anna", password: "a", realm: "https://auth.test/token" } as const;
+  const guarded = await serve(t, { access });
+  await assert.rejects(client.logIn(loginOf(guarded.host, "anna", "a"), signal), /--insecure-registry auth.test/);
+  const open = await serve(t);
+  open.change(/manifests/, (_, { path }) => reply(307, { location: `https://storage.test${path}` }), 9);
+  await assert.rejects(client.resolve(webAt(open.host), undefined, signal), /--insecure-registry storage.test/);
+  assert.deepEqual(other.calls(), []);
+});
+
+test("a server that a listed registry names is used unverified with a warning, unless the check is on", async (t) => {
+  const [registry, other] = [await serve(t), await serve(t, { tls })];
+  registry.change(/manifests/, (_, { path }) => reply(307, { location: `https://storage.test${path}` }), 99);
+  const environment = await remote(t, other.port);
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
+  const pull = (insecure: readonly string[], more: Partial<RegistryClientOptions> = {}) => {
+    const settings = { mirrors: [], insecure: [registry.host, ...insecure] };
+    return testClient({ environment, logger, settings, ...more }).client.resolve(
+      webAt(registry.host),
+      undefined,
+      signal,
+    );
+  };
+  const strict = parseStrict(["registry-tls"]);
+  await assert.rejects(pull([], { strict }), /unknown authority/);
+  await assert.rejects(pull([], { forbids: () => false }), /unknown authority/);
+  assert.deepEqual(other.calls(), []);
+  await pull(["storage.test"], { strict });
+  assert.deepEqual(warnings.slice(), []);
+  await pull([]);
+  assert.match(warnings.join(), /certificate of storage.test is not valid.*--insecure-registry storage.test/);
+});
+
+test("a remote registry cannot send a pull to the node's loopback address, unless that server is listed", async (t) => {
+  const [registry, inner] = [await serve(t), await serve(t)];
+  const environment = await remote(t, registry.port);
+  const clientWith = (...listed: string[]) =>
+    testClient({ environment, settings: { mirrors: [], insecure: ["r.test", ...listed] } }).client;
+  const [{ bytes, digest, mediaType } = assert.fail()] = image.blobs;
+  const blob = { digest, mediaType, sizeBytes: bytes.length };
+  const read = (client = clientWith(), descriptor = blob) =>
+    bytesOf(client.origin(webAt("r.test"), undefined).blob(descriptor, { from: 0 }, signal));
+  const urls = [`${inner.url}/v2/library/web/blobs/${digest}`];
+  const foreign = { ...blob, mediaType: "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip", urls };
+  const fromRegistry = await read(clientWith(), foreign);
+  assert.deepEqual(fromRegistry, Buffer.from(bytes));
+  let target = "";
+  registry.change(/blobs/, (_, { path }) => reply(307, { location: `http://${target}${path}` }), 99);
+  for (target of [inner.host, `localhost:${inner.port}`]) await assert.rejects(read(), /loopback or link-local/);
+  assert.deepEqual(inner.calls(), []);
+  assert.deepEqual(await read(clientWith(target)), Buffer.from(bytes));
+});
