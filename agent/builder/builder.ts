@@ -23,7 +23,7 @@ import type { BuilderOptions, Job } from "./job.ts";
 import { Planner } from "./plan/planner.ts";
 import { readTargets } from "./plan/platforms.ts";
 import type { BaseImage, Plan } from "./plan/types.ts";
-import { Progress } from "./progress.ts";
+import { Progress, buildWarnings } from "./progress.ts";
 import { checkAllowed } from "./run/run.ts";
 import { baseImage } from "./solve/bases.ts";
 import { type Definition, loadContext, loadDefinition } from "./solve/contexts.ts";
@@ -104,8 +104,15 @@ export class ImageBuilder implements Builder {
     held.defer(() => removeTree(dir));
     const { restriction } = request;
     const forbids = restriction === undefined ? undefined : isNodeLocal;
+    const { entitlements = [], network } = request.run ?? {};
+    const checks = {
+      strict: this.#options.strict,
+      isLocal: network === "host" || entitlements.includes("network.host") ? undefined : isNodeLocal,
+      // A check fails on any warning, and is only about the Dockerfile.
+      warn: request.output.kind === "check" ? () => undefined : buildWarnings(request.progress, id),
+    };
     const files = held.use(
-      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger, forbids }),
+      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger, forbids, checks }),
     );
     let dirs = 0;
     const newDirectory = async (): Promise<string> => {

@@ -9,7 +9,12 @@ export const STRICT_VARIABLE = "TSSWARM_STRICT";
 /** What each check does when it is on. */
 export const STRICT_CHECKS = {
   "backup-encryption": "Rejects cluster backups without a passphrase",
+  "build-local-addresses": "Stops builds from fetching loopback and link-local addresses without --allow network.host",
+  "build-privileges": "Rejects the privileged builds of a Compose file without --allow",
+  "build-redirects": "Stops builds from following a redirect from https to http",
+  "compose-paths": "Rejects Compose files that read outside their directory without --allow",
   "exec-arguments": "Omits the arguments of exec commands from events",
+  "git-token": "Sends a build's git token only over https, and only to the server that it is for",
   "link-local": "Blocks traffic from containers to link-local addresses, such as a cloud's metadata service",
   "pids-limit": "Limits the processes of containers that set no limit",
   "registry-tls": "Verifies the token servers and redirect targets of insecure registries",

@@ -6,13 +6,18 @@ import { hash } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
+import { createSecureContext } from "node:tls";
 import { gzipSync } from "node:zlib";
 import type { SshAgent } from "../../agent/builder/types.ts";
 import { isNodeLocal } from "../../agent/image/registry/address-rule.ts";
+import { Certificates } from "../../agent/image/registry/certificates.ts";
+import { parseStrict } from "../../proto/model/strict.ts";
+import { makeCertificates } from "../support/registry/certificates.ts";
 import { access, copied, copy, dateOf, scratch, tarOf } from "../build/support/copying.ts";
 
 const REPOSITORY = join(scratch, "r.git");
@@ -21,17 +26,25 @@ const BASE = `http://${HOST}`;
 /** Stands for an address that only the node can reach. */
 const INNER = await serve("127.0.0.2");
 let innerRequests = 0;
+const { caPem, server: pair } = await makeCertificates();
+const SECURE = `https://${await serve("127.0.0.1", { isTls: true })}`;
+writeFileSync((process.env["GIT_SSL_CAINFO"] = join(scratch, "ca.pem")), caPem);
 const REDIRECTS: Readonly<Record<string, string>> = {
   "/near": "/login",
   "/far": `http://${OTHER}/login`,
   "/loop": "/loop",
   "/inner": `http://${INNER}/plain`,
   "/inner.git/info/refs?service=git-upload-pack": `http://${INNER}/r.git/info/refs?service=git-upload-pack`,
+  "/down": `http://${HOST}/plain`,
+  "/down.git/info/refs?service=git-upload-pack": `http://${HOST}/r.git/info/refs?service=git-upload-pack`,
   "/local": `file://${scratch}`,
 };
 
-async function serve(address = "127.0.0.1"): Promise<string> {
-  const server = createServer((request, response) => void answer(request, response)).listen(0, address);
+async function serve(address = "127.0.0.1", { isTls = false } = {}): Promise<string> {
+  const server = isTls ? createTlsServer({ cert: pair.certPem, key: pair.keyPem }) : createServer();
+  server
+    .on("request", (request: IncomingMessage, response: ServerResponse) => void answer(request, response))
+    .listen(0, address);
   await once(server, "listening");
   after(() => server.close().closeAllConnections());
   return `${address}:${(server.address() as AddressInfo).port}`;
@@ -203,4 +216,68 @@ test("under an address rule, names are checked when dialed, and git uses only HT
   const modules = blob(`[submodule "s"]\npath=s\nurl=git://${HOST}/r.git\n`);
   commit("heads/plain", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
   await assert.rejects(copy(`ADD ${BASE}/r.git#plain /`, { forbids }), /'git' not allowed/);
+});
+
+/** An admin's checks. `warnings()` returns the new warnings. */
+function checksOf(strict: string, isLocal?: (address: string) => boolean) {
+  const seen: string[] = [];
+  const checks = { strict: parseStrict([strict]), isLocal, warn: (text: string) => void seen.push(text) };
+  return { checks, warnings: () => seen.splice(0).join("\n") };
+}
+
+test("an admin's fetch from the node's own address warns, and fails under the strict check", async () => {
+  const isLocal = (address: string): boolean => address === "127.0.0.2";
+  const [usual, strict] = [checksOf("", isLocal), checksOf("build-local-addresses", isLocal)];
+  const modules = blob(`[submodule "s"]\npath=s\nurl=http://${INNER}/r.git\n`);
+  commit("heads/local", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
+  for (const url of [`http://${INNER}/plain`, `${BASE}/inner`, `${BASE}/inner.git`, `${BASE}/r.git#local`]) {
+    await copy(`ADD ${url} /x`, usual);
+    assert.match(usual.warnings(), /127\.0\.0\.2.*--allow network.host/, url);
+    innerRequests = 0;
+    await assert.rejects(copy(`ADD ${url} /x`, strict), /loopback or link-local.*--allow network.host/, url);
+    assert.equal(innerRequests, 0);
+  }
+  const ssh = (): Promise<SshAgent> => Promise.resolve(() => Promise.resolve());
+  await assert.rejects(copy(`ADD ssh://git@${INNER}/r /`, { ...strict, ssh }), /loopback or link-local/);
+  await assert.rejects(copy(`ADD git://${HOST}/r.git /`, strict), /git protocol.*build-local-addresses/);
+  assert.equal(await copied(`ADD ${BASE}/r.git#v1 ${BASE}/plain /`, usual), "a=1 plain=text");
+  assert.equal(usual.warnings(), "");
+});
+
+test("a redirect from https to http warns, and fails for a deployer or under the strict check", async (t) => {
+  const tls = { id: "test", isVerified: true, context: createSecureContext({ ca: caPem }) };
+  t.mock.method(Certificates.prototype, "verified", () => Promise.resolve(tls));
+  const [usual, strict] = [checksOf(""), checksOf("build-redirects")];
+  for (const [path, files] of Object.entries({ down: "down=text", "down.git#v1": "a=1" })) {
+    const line = `ADD ${SECURE}/${path} /`;
+    assert.equal(await copied(line, usual), files);
+    assert.match(usual.warnings(), /plain http/);
+    for (const asked of [strict, { forbids: () => false }]) await assert.rejects(copy(line, asked), /plain http/);
+  }
+  const checksum = `sha256:${hash("sha256", "text")}`;
+  assert.equal(await copied(`ADD ${SECURE}/down /`, { ...strict, checksum }), "down=text");
+  assert.equal(await copied(`ADD ${SECURE}/r.git#v1 /`, strict), "a=1");
+});
+
+test("a git token for http or for any server warns, and is withheld for a deployer or under the strict check", async () => {
+  const only = (name: string) => (id: string) => Promise.resolve(id === name ? Buffer.from("sesame") : undefined);
+  const [usual, strict] = [checksOf(""), checksOf("git-token")];
+  const risky = [
+    [SECURE, only("GIT_AUTH_TOKEN"), /names no server/],
+    [BASE, only(`GIT_AUTH_TOKEN.${HOST}`), /without TLS/],
+  ] as const;
+  for (const [base, secret, why] of risky) {
+    const line = `ADD ${base}/private.git#v1 /`;
+    assert.equal(await copied(line, { ...usual, secret }), "a=1");
+    assert.match(usual.warnings(), why);
+    for (const asked of [strict, { forbids: () => false }])
+      await assert.rejects(copy(line, { ...asked, secret }), /403/);
+    assert.match(strict.warnings(), /is not sent/);
+  }
+  const url = `${SECURE}/private.git#v1`;
+  const named = only(`GIT_AUTH_TOKEN.${new URL(SECURE).host}`);
+  assert.equal(await copied(`ADD ${url} /`, { ...strict, secret: named }), "a=1");
+  const context = { kind: "url", url } as const;
+  assert.equal(await copied("COPY . /", { ...strict, context, secret: only("GIT_AUTH_TOKEN") }), "a=1");
+  assert.equal(strict.warnings(), "");
 });

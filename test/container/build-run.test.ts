@@ -1,8 +1,10 @@
 // RUN in real containers: here-documents, mounts, parallel stages, and cleanup after a failed or aborted build.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, globSync, readFileSync, watch } from "node:fs";
-import { connect } from "node:net";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 import { afterEach, test } from "node:test";
@@ -70,6 +72,31 @@ test("the shim's plan, which has the step's environment, is never written to the
   });
   assert.ok(written.has("exit.json"), [...written].join());
   assert.ok(!written.has("plan"));
+});
+
+test("BUILDKIT_CACHE_MOUNT_NS separates cache mounts, and the results of steps that use them", async () => {
+  const logOf = async (namespace: string, command: string): Promise<string> => {
+    const args = new Map([["BUILDKIT_CACHE_MOUNT_NS", namespace]]);
+    return (await build(`${FROM}RUN --mount=type=cache,target=/ns ${command}`, { args })).log;
+  };
+  await logOf("shop", "echo > /ns/left");
+  assert.equal(await logOf("shop", "echo /ns/*"), "/ns/left\n");
+  for (const other of ["blog", ""]) assert.equal(await logOf(other, "echo /ns/*"), "/ns/*\n");
+});
+
+test("a fetch from a loopback address warns once, unless the host's network is allowed", async (t) => {
+  const server = createServer((_, response) => response.end("text")).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const warnings: string[] = [];
+  const progress: BuildRequest["progress"] = (event) => void (event.kind === "warning" && warnings.push(event.text));
+  for (const entitlements of [[], ["network.host"]])
+    await build(`${FROM}ADD ${url}/a ${url}/b /`, { progress, run: { entitlements } });
+  assert.deepEqual(
+    warnings.map((text) => /fetches from ([\d.]+)/.exec(text)?.[1]),
+    ["127.0.0.1"],
+  );
 });
 
 test("SSH_AUTH_SOCK connects to the client's agent while the step runs", async () => {

@@ -2,6 +2,7 @@
 // previous state, that key and the resulting layer. Neither includes a timestamp. Pure.
 
 import { hash } from "node:crypto";
+import { CACHE_NAMESPACE_ARG } from "../../../proto/model/image/build-job.ts";
 import type { MountOf } from "../plan/types.ts";
 import type { BuildRequest } from "../types.ts";
 
@@ -27,8 +28,17 @@ export function recordKey(request: Scoped, ...parts: readonly unknown[]): string
   return keyOf(...parts).slice(suffix.length) + suffix;
 }
 
-export function mountKey(request: Scoped, { access, id, input }: MountOf<"cache">): string {
-  return recordKey(request, "mount", id, access, input !== undefined);
+/** The part of a key that separates one project's cache mounts from another's. Empty for the default namespace. */
+export function mountNamespace({ args }: Pick<BuildRequest, "args">): readonly string[] {
+  const namespace = args?.get(CACHE_NAMESPACE_ARG) ?? "";
+  return namespace === "" ? [] : [namespace];
+}
+
+export function mountKey(
+  request: Scoped & Pick<BuildRequest, "args">,
+  { access, id, input }: MountOf<"cache">,
+): string {
+  return recordKey(request, "mount", id, access, input !== undefined, ...mountNamespace(request));
 }
 
 /** The result of a step. */

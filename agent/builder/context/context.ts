@@ -75,7 +75,8 @@ async function fromTar(stream: AsyncIterable<Uint8Array>, fetching: FetchDeps): 
 
 async function fromUrl(url: string, fetching: FetchDeps): Promise<FullLoad> {
   const repository = parseGitUrl(url);
-  if (repository !== undefined) return checkOut({ ...repository, checksum: "", keepGitDir: false }, fetching);
+  if (repository !== undefined)
+    return checkOut({ ...repository, checksum: "", keepGitDir: false, isContext: true }, fetching);
   const { id, mtimeS } = await download({ url, checksum: "" }, fetching);
   await fetching.thread.call("openArchive", [id, "Dockerfile"], fetching.signal);
   return { tree: id, dateS: mtimeS };

@@ -7,6 +7,7 @@ import type { HttpResponse } from "../../image/registry/response.ts";
 import { Certificates } from "../../image/registry/certificates.ts";
 import { RegistryError } from "../../image/registry/registry-error.ts";
 import { Transport } from "../../image/registry/transport.ts";
+import { addressRuleOf, warnOrThrow } from "./fetch-checks.ts";
 import { basicAuthOf, redactUrlCredentials } from "./source-url.ts";
 import { type FetchDeps, transfer } from "./transfer.ts";
 
@@ -33,9 +34,14 @@ export async function download(
   if (url === null) throw invalid(`invalid URL "${shown}"`);
   if (checksum !== "" && !CHECKSUM.test(checksum))
     throw invalid(`invalid --checksum=${request.checksum}: expected sha256: followed by 64 hexadecimal digits`);
-  const transport = new Transport({ clock: fetching.clock, environment: process.env, ruleFor: () => fetching.forbids });
+  const rule = addressRuleOf(fetching);
+  const transport = new Transport({ clock: fetching.clock, environment: process.env, ruleFor: () => rule });
+  const onDowngrade = ({ host }: URL): void => {
+    const problem = `${shown} redirects to plain http at ${host}: use another URL, or verify it with ADD --checksum`;
+    if (checksum === "") warnOrThrow(fetching, "build-redirects", problem);
+  };
   try {
-    const answer = await follow(transport, url, fetching.signal);
+    const answer = await follow(transport, url, fetching.signal, onDowngrade);
     const id = fetching.thread.newId();
     const stream = checksum === "" ? answer.body() : checked(answer.body(), checksum);
     await transfer({ id, stream, text: `downloading ${shown}` }, fetching);
@@ -82,7 +88,12 @@ function failure(url: string, error: unknown): unknown {
 }
 
 /** Follows redirects. Credentials in the URL are sent only to its own origin. */
-async function follow(transport: Transport, first: URL, signal: AbortSignal): Promise<HttpResponse> {
+async function follow(
+  transport: Transport,
+  first: URL,
+  signal: AbortSignal,
+  onDowngrade?: (to: URL) => void,
+): Promise<HttpResponse> {
   const tls = await certificates.verified();
   const authorization = basicAuthOf(first);
   const own = authorization === undefined ? {} : { authorization };
@@ -100,6 +111,7 @@ async function follow(transport: Transport, first: URL, signal: AbortSignal): Pr
     const next = URL.parse(location, url.href);
     if (next === null || !/^https?:$/.test(next.protocol))
       throw invalid("redirected to a URL that is not http or https");
+    if (url.protocol === "https:" && next.protocol === "http:") onDowngrade?.(next);
     url = next;
   }
   throw invalid(`stopped after ${REDIRECTS_MAX} redirects`);

@@ -4,16 +4,24 @@
 import { open } from "node:fs/promises";
 import { invalid } from "../../../proto/base/errors.ts";
 import { serveAgent } from "../ssh-socket.ts";
+import { isStrict } from "./fetch-checks.ts";
 import { basicAuthOf } from "./source-url.ts";
 import type { FetchDeps } from "./transfer.ts";
 
+export interface GitServer {
+  readonly remote: string;
+  /** The user named the repository as a context. Otherwise the Dockerfile chose it. */
+  readonly isContext: boolean;
+}
+
 /** Returns the environment variables for git. The build's directory must exist. */
 export async function gitAuthEnv(
-  remote: string,
+  server: GitServer,
   held: AsyncDisposableStack,
   fetching: FetchDeps,
 ): Promise<Record<string, string>> {
-  if (/^(?:https?|git):/.test(remote)) return tokenFor(remote, fetching);
+  const { remote } = server;
+  if (/^(?:https?|git):/.test(remote)) return tokenFor(server, fetching);
   const { signal, ssh, thread } = fetching;
   const agent = await ssh?.("default", signal);
   if (agent === undefined) throw invalid(`${remote} needs your SSH agent: build with --ssh default`);
@@ -23,7 +31,8 @@ export async function gitAuthEnv(
   return { SSH_AUTH_SOCK: path };
 }
 
-async function tokenFor(remote: string, { secret, signal }: FetchDeps): Promise<Record<string, string>> {
+async function tokenFor({ isContext, remote }: GitServer, fetching: FetchDeps): Promise<Record<string, string>> {
+  const { checks, secret, signal } = fetching;
   const url = /^https?:/.test(remote) ? URL.parse(remote) : null;
   if (url === null) return {};
   const header = (value: string): Record<string, string> => ({
@@ -38,8 +47,21 @@ async function tokenFor(remote: string, { secret, signal }: FetchDeps): Promise<
       .toString()
       .trim();
     if (/[^ -~]/.test(value)) throw invalid(`the secret ${id} must be one line of ASCII text`);
-    if (value !== "")
+    if (value === "") continue;
+    const risk = riskOf(id, { url, isContext });
+    const isWithheld = risk !== undefined && isStrict(fetching, "git-token");
+    if (risk !== undefined) checks?.warn(`the secret ${id} is ${isWithheld ? "not " : ""}sent to ${url.host}: ${risk}`);
+    if (!isWithheld)
       return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
   }
   return {};
+}
+
+function riskOf(
+  id: string,
+  { isContext, url }: { readonly url: URL; readonly isContext: boolean },
+): string | undefined {
+  if (url.protocol === "http:") return "anyone on the network can read it without TLS. Use an https URL";
+  if (isContext || id.includes(".")) return undefined;
+  return `it names no server, so the Dockerfile decides who gets it. Rename it to ${id}.${url.host}`;
 }

@@ -14,7 +14,7 @@ import { type SocksTarget, readBytes, socksConnect } from "../../image/registry/
 import { basicAuthOf } from "./source-url.ts";
 
 export interface GitProxy extends Disposable {
-  /** Overrides git's proxy settings, and limits it to the protocols that honor them. */
+  /** Overrides git's proxy settings. */
   readonly env: Readonly<Record<string, string>>;
   /** Why the last connection failed. git only reports that the proxy did not connect. */
   failure(): string | undefined;
@@ -50,7 +50,7 @@ export async function openGitProxy(options: Omit<Dialing, "signal">): Promise<Gi
   return {
     env: {
       ...Object.fromEntries(proxies.map((name) => [name, url])),
-      ...{ no_proxy: "", NO_PROXY: "", GIT_ALLOW_PROTOCOL: "http:https" },
+      ...{ no_proxy: "", NO_PROXY: "" },
     },
     failure: () => failure,
     [Symbol.dispose]: () => {

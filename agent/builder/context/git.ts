@@ -1,21 +1,24 @@
 // Checks out one commit of a repository, with its submodules, for ADD or as a context.
 
 import { existsSync } from "node:fs";
-import { mkdir, statfs } from "node:fs/promises";
+import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
-import { gitAuthEnv } from "./git-auth.ts";
+import { warnOrThrow } from "./fetch-checks.ts";
+import { type GitServer, gitAuthEnv } from "./git-auth.ts";
 import { type GitOptions, git, gitOutput } from "./git-command.ts";
-import { openGitProxy } from "./git-proxy.ts";
+import { openGitNetwork } from "./git-network.ts";
 import type { FetchDeps } from "./transfer.ts";
 
 const CHECKOUT_MS = 30 * 60_000;
 const FILES_MAX = 1_000_000;
+/** What curl says of a redirect, and git of a submodule, if http is not an allowed protocol. */
+const NEEDS_HTTP = /Protocol "http"|transport 'http' not allowed/;
 
 /** `checksum` is a prefix of the commit ID and may be empty. */
-type CheckoutRequest = GitRepository & { readonly checksum: string; readonly keepGitDir: boolean };
+type CheckoutRequest = GitRepository & GitServer & { readonly checksum: string; readonly keepGitDir: boolean };
 
 export async function checkOut(
   request: CheckoutRequest,
@@ -24,20 +27,29 @@ export async function checkOut(
   const { clock, signal: parent, report, thread } = fetching;
   if (!/^[\da-f]*$/i.test(request.checksum))
     throw invalid(`invalid --checksum=${request.checksum}: for a git repository, it must be a commit ID`);
-  const { forbids } = fetching;
-  if (forbids !== undefined && !/^https?:/.test(request.remote))
-    throw invalid(`only admins can fetch ${request.remote} over SSH or the git protocol: use its https URL`);
   const tree = thread.newId();
   const dir = join(thread.dir, `git-${tree}`);
   const text = `fetching ${redactUrlCredentials(request.remote)}`;
   report({ text, isDone: false });
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
-  const proxy = forbids === undefined ? undefined : held.use(await openGitProxy({ clock, forbids }));
-  const env = { ...(await gitAuthEnv(request.remote, held, fetching)), ...proxy?.env };
+  const { protocols, proxy } = await openGitNetwork(request.remote, held, fetching);
+  const env = { ...(await gitAuthEnv(request, held, fetching)), ...proxy?.env };
   const checkedOut = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
-    await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
-    const commit = await fill(request, { dir, env, signal });
+    const attempt = async (allowed: readonly string[]): Promise<string> => {
+      await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
+      return fill(request, { dir, env: { ...env, GIT_ALLOW_PROTOCOL: allowed.join(":") }, signal });
+    };
+    const withHttp = [...protocols, "http"];
+    const commit = request.remote.startsWith("http:")
+      ? await attempt(withHttp)
+      : await attempt(protocols).catch(async (error: unknown) => {
+          if (!isSwarmError(error) || !NEEDS_HTTP.test(error.message)) throw error;
+          const problem = `${redactUrlCredentials(request.remote)} redirects to plain http, or has a submodule that uses it: use https URLs`;
+          warnOrThrow(fetching, "build-redirects", problem);
+          await rm(dir, { recursive: true });
+          return attempt(withHttp);
+        });
     return { commit, dateS: Number(await git(["log", "-1", "--format=%ct", commit], { dir, env, signal })) };
   }).catch((error: unknown) => {
     throw parent.aborted || !isSwarmError(error)

@@ -4,9 +4,9 @@ import { collectChunks } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import type { AddressRule } from "../../image/registry/address-rule.ts";
 import type { CopyThread } from "../copy/thread.ts";
 import type { BuildRequest, DirectoryTransfer, ReportStatus } from "../types.ts";
+import type { Checked } from "./fetch-checks.ts";
 import type { FileChunk } from "./received.ts";
 
 const BATCH_BYTES = 1024 * 1024;
@@ -15,9 +15,7 @@ const REPORT_INTERVAL_MS = 100;
 export const TRANSFERRING = "transferring context:";
 
 /** The dependencies for fetching a build's sources. */
-export interface FetchDeps extends Pick<BuildRequest, "secret" | "ssh"> {
-  /** The addresses that downloads and git may not connect to. */
-  readonly forbids?: AddressRule | undefined;
+export interface FetchDeps extends Pick<BuildRequest, "secret" | "ssh">, Checked {
   readonly thread: CopyThread;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -13,7 +13,7 @@ import type { BuildFiles, Copy, LayerTar, LayerBase, Tree } from "../types.ts";
 import { CopyThread, type CopyWorkers } from "./thread.ts";
 import type { Source, TreeRef } from "./workspace.ts";
 
-export interface FilesOptions extends Pick<FetchDeps, "clock" | "forbids" | "logger" | "secret" | "ssh"> {
+export interface FilesOptions extends Pick<FetchDeps, "checks" | "clock" | "forbids" | "logger" | "secret" | "ssh"> {
   /** Private to the build, and created on demand. */
   readonly dir: string;
   readonly workers: CopyWorkers;
@@ -91,7 +91,7 @@ async function sourceOf(path: string, copy: Copy, fetching: FetchDeps): Promise<
       mode: 0o600,
       unpacks: unpack === true,
     };
-  const { commit, tree } = await checkOut({ ...repository, checksum, keepGitDir }, fetching);
+  const { commit, tree } = await checkOut({ ...repository, checksum, keepGitDir, isContext: false }, fetching);
   const key = keepGitDir ? JSON.stringify([commit, repository, excludes]) : undefined;
   return { kind: "path", tree, path: "/", excludes, parents: false, unpacks: false, key };
 }

@@ -9,6 +9,7 @@ import { logFailure } from "../../engine/errors.ts";
 import { longId } from "../../engine/deps.ts";
 import type { EngineContainer } from "../../engine/types.ts";
 import { type Platform, platformText } from "../../image/platform.ts";
+import { mountNamespace } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
 import { PROXY_ARG } from "../plan/args.ts";
 import type { Run } from "../plan/types.ts";
@@ -81,6 +82,8 @@ export function runCacheInputs(run: Run, request: BuildRequest): readonly unknow
     hosts.map(({ name }) => name).sort(),
     shmBytes,
     ulimits.map(({ hard, name, soft }) => `${name}=${soft}:${hard}`).sort(),
+    // The result may depend on what was in the mount.
+    ...(run.mounts.some(({ kind }) => kind === "cache") ? mountNamespace(request) : []),
   ];
 }
 

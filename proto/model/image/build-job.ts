@@ -2,6 +2,9 @@
 
 type Texts = Readonly<Record<string, string>>;
 
+/** As in BuildKit, builds share cache mounts only if this argument has the same value. */
+export const CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS";
+
 /** List items use the syntax of the flag with the same name. */
 export interface BuildJob {
   /** A directory, a URL, or "-" for stdin. */

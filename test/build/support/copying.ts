@@ -33,7 +33,7 @@ const PLAIN = {
 
 export type Files = Readonly<Record<string, string | Omit<TarMember, "path">>>;
 
-export interface Asked extends Partial<Copy & LayerBase>, Pick<FilesOptions, "forbids" | "secret" | "ssh"> {
+export interface Asked extends Partial<Copy & LayerBase>, Pick<FilesOptions, "forbids" | "checks" | "secret" | "ssh"> {
   readonly files?: Files;
   readonly context?: ContextSource;
   readonly ignored?: readonly string[];

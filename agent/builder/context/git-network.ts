@@ -1,0 +1,52 @@
+// Limits where git connects. HTTP goes through a proxy that checks each address. The other protocols bypass it, so
+// they are limited instead.
+
+import { abortable } from "../../../proto/base/abort.ts";
+import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { strictError } from "../../../proto/model/strict.ts";
+import { checkHost } from "../../image/registry/address-rule.ts";
+import { bareHost } from "../../image/registry/proxy.ts";
+import { addressRuleOf, isStrict } from "./fetch-checks.ts";
+import { type GitProxy, openGitProxy } from "./git-proxy.ts";
+import type { FetchDeps } from "./transfer.ts";
+
+export interface GitNetwork {
+  /** The allowed protocols, apart from plain http. */
+  readonly protocols: readonly string[];
+  readonly proxy?: GitProxy;
+}
+
+/** Throws if `remote` itself is not allowed. */
+export async function openGitNetwork(
+  remote: string,
+  held: AsyncDisposableStack,
+  fetching: FetchDeps,
+): Promise<GitNetwork> {
+  const isDeployer = fetching.forbids !== undefined;
+  const isHttp = /^https?:/.test(remote);
+  if (isDeployer && !isHttp)
+    throw invalid(`only admins can fetch ${remote} over SSH or the git protocol: use its https URL`);
+  const forbids = addressRuleOf(fetching);
+  const isEnforced = forbids !== undefined && isStrict(fetching, "build-local-addresses");
+  if (isEnforced && remote.startsWith("git:"))
+    throw strictError(
+      "build-local-addresses",
+      `${remote} uses the git protocol: use its https URL, or build with --allow network.host`,
+    );
+  const protocols = ["https", ...(isDeployer ? [] : ["ssh"]), ...(isEnforced ? [] : ["git"])];
+  if (forbids === undefined) return { protocols };
+  // For a mere warning, git keeps using the daemon's proxy itself, because not every proxy tunnels to port 80.
+  const isRelayed =
+    isEnforced ||
+    !Object.entries(process.env).some(([name, value]) => /^(?:https?|all)_proxy$/i.test(name) && value !== "");
+  if (!isHttp || !isRelayed) {
+    const host = bareHost(URL.parse(remote)?.hostname ?? /@([^:]*)/.exec(remote)?.[1] ?? "");
+    const checked = checkHost(host, { forbids, isProxied: true }).catch((error: unknown) => {
+      throw invalid(errorText(error));
+    });
+    await abortable(checked, fetching.signal);
+  }
+  return isRelayed
+    ? { protocols, proxy: held.use(await openGitProxy({ clock: fetching.clock, forbids })) }
+    : { protocols };
+}
