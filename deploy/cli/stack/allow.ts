@@ -7,11 +7,12 @@ import { setValue } from "../../../proto/fields/stored.ts";
 import type { ContainerSpec, ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../proto/gen/stacks.ts";
 import { normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { type Allowance, PRIVILEGES } from "../../../proto/model/service/privileges.ts";
+import { PRIVILEGES } from "../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
+import type { Consent } from "./consent.ts";
 import { type NewerSetting, newerSettings } from "./newer-settings.ts";
 import { areManagersUpgraded } from "./older-managers.ts";
 import { withRetries } from "./retry.ts";
@@ -23,7 +24,7 @@ type Deployed = ReadonlyMap<string, ContainerSpec>;
 export async function allowedStack(
   context: Context,
   { spec: stack, withheld }: ConvertedStack,
-  allowed: readonly Allowance[] = [],
+  allowed: readonly Consent[] = [],
 ): Promise<StackSpec> {
   const pending = (spec: ServiceSpec | undefined, had?: ContainerSpec): readonly NewerSetting[] =>
     newerSettings(spec?.task?.container ?? CONTAINER.empty, had).filter(

@@ -1,6 +1,7 @@
 // `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { type BuildJob, CACHE_NAMESPACE_ARG } from "../../../proto/model/image/build-job.ts";
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
@@ -8,15 +9,21 @@ import { IMAGE } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../service/pinned-image.ts";
+import { consentedBuilds } from "./build-consent.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
   context: Context,
-  builds: readonly ServiceBuild[],
-  { quiet = false, plan = false }: DeployFlags,
+  { builds, stack }: { readonly stack: string; readonly builds: readonly ServiceBuild[] },
+  flags: DeployFlags,
 ): Promise<ReadonlyMap<string, Pinned>> {
   const { signal } = context;
+  const { quiet = false, plan = false } = flags;
+  const consented = consentedBuilds(context, builds, flags);
+  // Without a digest, the services of a skipped build keep their current image.
+  const built = new Map<string, Pinned>(builds.map(({ image }) => [image, { digest: "", platforms: [] }]));
+  if (consented.length === 0) return built;
   const mode = progressMode(context, { quiet });
   const local = await context.local();
   const info = await local.info({}, { signal });
@@ -25,17 +32,18 @@ export async function buildImages(
       "FailedPrecondition",
       'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"',
     );
-  const built = new Map<string, Pinned>();
-  for (const { service, image: name, job } of builds) {
+  for (const { service, image: name, job } of consented) {
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
-    const { imageId } = await solve(context, job, { mode, output: IMAGE }).catch((error: unknown) => {
-      signal.throwIfAborted();
-      throw new SwarmError(
-        "FailedPrecondition",
-        `service ${service}: ${errorText(error)}\nThe stack was not changed.`,
-        { cause: error },
-      );
-    });
+    const { imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output: IMAGE }).catch(
+      (error: unknown) => {
+        signal.throwIfAborted();
+        throw new SwarmError(
+          "FailedPrecondition",
+          `service ${service}: ${errorText(error)}\nThe stack was not changed.`,
+          { cause: error },
+        );
+      },
+    );
     const { digest = "", createdAtMs = 0 } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
     const { platforms } = await local.resolveImage({ reference: name, login: undefined }, { signal });
     built.set(name, {
@@ -48,4 +56,9 @@ export async function buildImages(
   const lenient = { ...context, exit: () => undefined };
   for (const name of plan ? [] : built.keys()) await pushToNodes(lenient, name, { nodes: [], quiet });
   return built;
+}
+
+/** The file can divide its stack's namespace, but cannot choose another stack's. */
+function withOwnCacheMounts(job: BuildJob, stack: string): BuildJob {
+  return { ...job, args: { ...job.args, [CACHE_NAMESPACE_ARG]: `${stack}/${job.args[CACHE_NAMESPACE_ARG] ?? ""}` } };
 }

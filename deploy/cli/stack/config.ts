@@ -2,10 +2,11 @@
 
 import type { Command } from "commander";
 import { type Context, print, warn } from "../context.ts";
+import { addConsentOptions } from "./consent.ts";
 import { type FileOptions, addFileOptions, readProject } from "./files.ts";
 
 export function addConfig(stack: Command, context: Context): void {
-  addFileOptions(stack.command("config"))
+  addConsentOptions(addFileOptions(stack.command("config")), [])
     .description("Outputs the final config file, after doing merges and interpolations")
     .option("--skip-interpolation", "Skip interpolation and output only merged config")
     .action(async (options: FileOptions) => {

@@ -3,8 +3,9 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
-import { ALLOWANCES, type Allowance } from "../../../proto/model/service/privileges.ts";
+import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
+import { BUILD_PRIVILEGES, addConsentOptions } from "./consent.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { addFileOptions } from "./files.ts";
 
@@ -34,21 +35,11 @@ export function addDeploy(noun: Command, context: Context): void {
 function addPlanOptions(command: Command): Command {
   const resolveHelp =
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
-  return addFileOptions(command)
-    .option("--allow <list>", `Apply keys that are otherwise ignored ("${ALLOWANCES.join('", "')}")`, allowancesOf)
+  return addConsentOptions(addFileOptions(command), [...ALLOWANCES, ...BUILD_PRIVILEGES])
     .option("--build", "Build the images of services that have a build section before deploying")
     .option("--prune", "Prune services that are no longer referenced")
     .option("--resolve-image <string>", resolveHelp, resolveModeOf, "always")
     .argument("<stack>");
-}
-
-function allowancesOf(text: string, previous: readonly Allowance[] = []): readonly Allowance[] {
-  const names = text.split(",").map((word) => {
-    const name = ALLOWANCES.find((each) => each === word);
-    if (name === undefined) throw new SwarmError("InvalidArgument", `it must be one of ${ALLOWANCES.join(", ")}`);
-    return name;
-  });
-  return [...previous, ...names];
 }
 
 function resolveModeOf(text: string): string {

@@ -1,11 +1,9 @@
 // The parsed flags of `tsswarm stack deploy` and `stack diff`.
 
-import type { Allowance } from "../../../proto/model/service/privileges.ts";
 import type { FileOptions } from "./files.ts";
 import type { FollowOptions } from "./follow.ts";
 
 export interface DeployFlags extends FileOptions, FollowOptions {
-  readonly allow?: readonly Allowance[];
   readonly build?: boolean;
   readonly prune?: boolean;
   readonly resolveImage: string;

@@ -59,7 +59,9 @@ async function prepare(context: Context, name: string, flags: DeployFlags): Prom
   await checkVolumePolicyKnown(context, services);
   await checkIsolationKnown(context, services);
   const built =
-    builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
+    builds.length === 0
+      ? undefined
+      : await (await import("./build.ts")).buildImages(context, { stack: name, builds }, flags);
   return withDigests(context, await withStorableOptions(context, spec), flags.resolveImage, built);
 }
 

@@ -1,0 +1,63 @@
+// Decides which builds of a Compose file run. The file's author cannot consent for the user, so a preview skips a
+// privileged build without `--allow`, and a deploy objects to it.
+
+import { isAbsolute, join } from "node:path";
+import { type BuildJob, isRemoteContext } from "../../../proto/model/image/build-job.ts";
+import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
+import { splitCommas } from "../build/values.ts";
+import { type Context, warn } from "../context.ts";
+import { BUILD_PRIVILEGES, type BuildPrivilege, objectionOf } from "./consent.ts";
+import type { DeployFlags } from "./deploy-options.ts";
+
+/** Any other network gives access to the host or to running containers. */
+const PLAIN_NETWORKS: readonly string[] = ["", "default", "bridge", "none"];
+
+/** Returns the builds to run. Throws FailedPrecondition under the strict check. */
+export function consentedBuilds(
+  context: Context,
+  builds: readonly ServiceBuild[],
+  flags: DeployFlags,
+): readonly ServiceBuild[] {
+  const { allow = [], plan = false } = flags;
+  const object = objectionOf(context, flags);
+  /** By the context that refers to a skipped image, the privileges that it lacks. */
+  const skipped = new Map<string, readonly BuildPrivilege[]>();
+  return builds.filter(({ image, job, service }) => {
+    const inherited = Object.values(job.contexts).flatMap((source) => skipped.get(source) ?? []);
+    const missing = [...new Set([...privilegesOf(job), ...inherited])].filter((name) => !allow.includes(name));
+    if (missing.length === 0) return true;
+    const flag = `--allow ${missing.join(",")}`;
+    if (!plan) {
+      object("build-privileges", `the build of service ${service} is privileged: if that is intended, add ${flag}`);
+      return true;
+    }
+    warn(
+      context,
+      `WARNING: skipped the build of service ${service}, which needs ${flag}: changes to its image are not shown`,
+    );
+    skipped.set(`docker-image://${image}`, missing);
+    return false;
+  });
+}
+
+function privilegesOf({ allow, network = "", ssh = [] }: BuildJob): readonly BuildPrivilege[] {
+  const requested = [
+    ...splitCommas(allow),
+    PLAIN_NETWORKS.includes(network) ? "" : "network.host",
+    ssh.length > 0 ? "ssh" : "",
+  ];
+  return BUILD_PRIVILEGES.filter((name) => requested.includes(name));
+}
+
+/** The paths that a build may open on this host. Symlinks within a context are never followed out of it. */
+export function pathsOf({ context, contexts, dockerfileText, file = "", ssh = [] }: BuildJob): readonly string[] {
+  const isDefault = file === "" && dockerfileText === undefined && !isRemoteContext(context);
+  const dockerfiles = isDefault
+    ? ["Dockerfile", "dockerfile"].map((name) => join(context, name))
+    : [file].filter(isAbsolute);
+  return [
+    ...[context, ...Object.values(contexts)].filter((source) => !isRemoteContext(source)),
+    ...dockerfiles.flatMap((path) => [path, `${path}.dockerignore`]),
+    ...splitCommas(ssh.map((entry) => entry.replace(/^[^=]*=?/, ""))),
+  ];
+}

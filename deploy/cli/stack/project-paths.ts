@@ -1,0 +1,84 @@
+// Detects paths that lead out of a Compose project, also through symlinks. The project consists of the directories of
+// the files given with -c.
+
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, isAbsolute, relative, resolve, sep } from "node:path";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import type { Files } from "../../docker/compose/read-context.ts";
+import { type Consent, type Objection, READ_PREFIX } from "./consent.ts";
+
+export interface ProjectPathsOptions {
+  /** As typed by the user. "-" is stdin. */
+  readonly composeFiles: readonly string[];
+  readonly envFiles: readonly string[];
+  readonly allow: readonly Consent[];
+  readonly object: Objection;
+}
+
+export class ProjectPaths {
+  readonly #roots: readonly string[];
+  readonly #typed: ReadonlySet<string>;
+  readonly #reported = new Set<string>();
+  readonly #allowsAll: boolean;
+  readonly #object: Objection;
+
+  constructor({ allow, composeFiles, envFiles, object }: ProjectPathsOptions) {
+    const isStream = (path: string): boolean =>
+      path === "-" || /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/fd\/)/.test(path);
+    const dirs = composeFiles.map((path) => (isStream(path) ? resolve() : dirname(resolve(path))));
+    const allowed = allow.filter((each) => each.startsWith(READ_PREFIX)).map((each) => each.slice(READ_PREFIX.length));
+    this.#allowsAll = allowed.includes("*");
+    this.#roots = [...dirs, ...allowed].map((path) => targetOf(resolve(path)));
+    // An env file in the project is the project's: its author may have replaced it with a symlink.
+    const foreign = envFiles.map((path) => resolve(path)).filter((path) => !dirs.some((dir) => isWithin(path, dir)));
+    this.#typed = new Set(["-", ...composeFiles.map((path) => resolve(path)), ...foreign]);
+    this.#object = object;
+  }
+
+  /** Warns about a path outside the project, or throws under the strict check. */
+  check(path: string): void {
+    const target = this.#outside(path);
+    // One warning covers a build context and the Dockerfile in it.
+    if (target === undefined || [...this.#reported].some((known) => isWithin(target, known))) return;
+    const name = target === resolve(path) ? target : `${path} (${target})`;
+    this.#object(
+      "compose-paths",
+      sanitizeLine(`${name} is outside the project: if that is intended, add --allow ${READ_PREFIX}${target}`),
+    );
+    this.#reported.add(target);
+  }
+
+  /** Returns `files` with every read checked. */
+  guard(files: Files): Files {
+    const checked = (path: string): string => {
+      this.check(path);
+      return path;
+    };
+    return {
+      text: (path) => files.text(checked(path)),
+      bytes: (path) => files.bytes(checked(path)),
+      isRegular: (path) => this.#outside(path) === undefined && files.isRegular?.(path) !== false,
+    };
+  }
+
+  #outside(path: string): string | undefined {
+    if (this.#allowsAll || this.#typed.has(path)) return undefined;
+    // The kernel applies ".." after a symlink, and parts of Node before it.
+    const targets = [path, resolve(path)].filter((each) => existsSync(each)).map(targetOf);
+    return targets.find((target) => !this.#roots.some((root) => isWithin(target, root)));
+  }
+}
+
+function targetOf(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    // What exists without a path is an open pipe or socket, which belongs to no project.
+    return existsSync(path) ? "/dev/fd" : path;
+  }
+}
+
+function isWithin(path: string, dir: string): boolean {
+  const inner = relative(dir, path);
+  return inner.split(sep)[0] !== ".." && !isAbsolute(inner);
+}
