@@ -90,7 +90,10 @@ test("a fetch from a loopback address warns once, unless the host's network is a
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const warnings: string[] = [];
-  const progress: BuildRequest["progress"] = (event) => void (event.kind === "warning" && warnings.push(event.text));
+  const progress: BuildRequest["progress"] = (event) => {
+    if (event.kind === "warning") warnings.push(event.text);
+    return undefined;
+  };
   for (const entitlements of [[], ["network.host"]])
     await build(`${FROM}ADD ${url}/a ${url}/b /`, { progress, run: { entitlements } });
   assert.deepEqual(

@@ -33,7 +33,10 @@ export function addConsentOptions(command: Command, names: readonly Consent[]): 
     .option(
       "--allow <list>",
       `Allow what the Compose file requests ("${all.join('", "')}")`,
-      (text: string, previous: readonly Consent[] = []) => [...previous, ...text.split(",").map(consentOf)],
+      (text: string, previous: readonly Consent[] | undefined) => [
+        ...(previous ?? []),
+        ...text.split(",").map(consentOf),
+      ],
     )
     .option("--strict <list>", `Turn on strict security checks, or "all" (also ${STRICT_VARIABLE})`, collect);
 }
