@@ -135,7 +135,7 @@ export function sitesSuite(lab: TestLab, sites: Sites): void {
     await lab.run("volume", "move", "data", "w2");
     assert.ok(FILE.equals(await readFile(dataOn("w2"))));
     assert.match(await lab.run("service", "logs", "db"), /@w2/);
-    assert.match(await lab.run("service", "exec", "db", "ls", "/data"), /^file$/m);
+    assert.match(await lab.run("exec", "db.1", "ls", "/data"), /^file$/m);
     await lab.remove("db");
   });
 }
