@@ -37,6 +37,7 @@ export type Service = Mapping<
       privileged: boolean;
       devices: readonly unknown[];
       pid: string | null;
+      userns_mode: string;
       ipc: string;
       command: Texts | null;
       entrypoint: Texts | null;
