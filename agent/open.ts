@@ -152,6 +152,7 @@ export interface AgentComponents {
   readonly localNetworks: LocalNetworks;
   /** The configured pools of local networks. */
   readonly defaultAddressPools: readonly AddressPool[];
+  readonly strict: Strict;
   /** Set if this node cannot enforce memory limits. */
   readonly memoryWarning: string | undefined;
   /** The names of the CDI devices that this node has now. */
@@ -183,6 +184,7 @@ export async function openAgentComponents(
     path: join(stateDir, "agent", "redis.json"),
     clock,
     random,
+    strict: options.strict,
     logger: logger.child("redis"),
   });
   const isMember = (): boolean => existsSync(join(stateDir, "node"));
@@ -222,6 +224,7 @@ export async function openAgentComponents(
     ...networkOptions,
     subnet: options.bip,
     ipForwardNoDrop: options.ipForwardNoDrop,
+    strict: options.strict,
   });
   const handover = DnsHandover.open({ ...networkOptions, runDir, stateDir });
   const dnsOptions = { ...networkOptions, random, hostServers: hostDnsServers, handover };
@@ -319,7 +322,7 @@ export async function openAgentComponents(
     ],
   });
   const transfers = new Transfers({ images, registries });
-  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
+  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }), options.strict);
   events.copyTo((event) => offerEvent(redis, event, nodeHostname));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
@@ -346,7 +349,9 @@ export async function openAgentComponents(
     userns,
     runDir: join(runDir, "s"),
     cgroupParent,
+    strict: options.strict,
     compose: createPreparer({
+      strict: options.strict,
       defaultUlimits: options.defaultUlimits,
       cdiSpecDirs: options.cdiSpecDirs,
       names: { dockerSocket: options.dockerSocket, hostGateway: () => localNetworks.hostGateway() },
@@ -439,6 +444,7 @@ export async function openAgentComponents(
     router,
     localNetworks,
     defaultAddressPools: options.defaultAddressPools,
+    strict: options.strict,
     memoryWarning,
     cdiDevices: async () => [...(await readCdiCatalog(options.cdiSpecDirs)).devices.keys()].sort(),
     kernelWarning: async () => ((await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : undefined),

@@ -3,6 +3,7 @@
 import type { ContainerRuntime, RuntimeSpec } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import type { Strict } from "../../proto/model/strict.ts";
 import type { LocalVolumes } from "../volume/local.ts";
 import type { RequestedImage } from "../image/provide.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
@@ -28,6 +29,7 @@ export interface ContainerDeps {
   readonly runDir: string;
   /** An absolute path within every cgroup hierarchy, such as "/tsswarm". */
   readonly cgroupParent: string;
+  readonly strict?: Strict;
   /** Writes the container's hosts, resolv.conf and hostname, and returns the runtime spec. */
   readonly compose: (request: PrepareRequest) => Promise<RuntimeSpec>;
   /** The last opportunity to read the container's cgroup. */

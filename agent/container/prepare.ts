@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
+import type { Strict } from "../../proto/model/strict.ts";
 import { cdiDevices, withCdiEdits } from "./cdi/apply.ts";
 import { requestedEdits } from "./cdi/requests.ts";
 import { defaultUlimits } from "./spec/default-ulimits.ts";
@@ -13,6 +14,7 @@ import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { readBounded } from "./host-files.ts";
 import { groupIds } from "./spec/image-groups.ts";
 import { hostDevices } from "./spec/host-devices.ts";
+import { withStrictPids } from "./spec/limits.ts";
 import { hostMaskedPaths } from "./spec/masked-paths.ts";
 import { type NodeNames, withNodeNames } from "./node-names.ts";
 import type { PrepareRequest } from "./deps.ts";
@@ -32,6 +34,7 @@ export interface PrepareOptions {
   readonly initPath?: string;
   /** If absent, node-specific names are not resolved. */
   readonly names?: NodeNames;
+  readonly strict?: Strict;
 }
 
 /** The embedded DNS server for containers on cluster networks, at the same address as Docker's. */
@@ -69,7 +72,8 @@ export function createPreparer(options: PrepareOptions): (request: PrepareReques
     for (const mount of container.mounts) await checkBindSource(mount);
     if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
-    const composed = withCdiEdits({ ...spec, process: { ...spec.process, env } }, edits);
+    const linux = { ...spec.linux, resources: withStrictPids(spec.linux.resources ?? {}, options.strict) };
+    const composed = withCdiEdits({ ...spec, linux, process: { ...spec.process, env } }, edits);
     return container.init ? withInit(composed, options.initPath ?? defaultInitPath()) : composed;
   };
 }

@@ -5,6 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import { NOT_STRICT, type Strict } from "../../proto/model/strict.ts";
 
 export interface EngineEvent {
   /** For example "container", "image", "volume", "network" or "service". */
@@ -31,6 +32,9 @@ export const EVENTS_RETAINED = 4_096;
 /** Actions that originate in the container, and are never attributed to the current request. */
 const UNATTRIBUTED_ACTIONS = /^(die|oom|exec_die|health_status)/;
 
+/** An exec's action, up to the first word of its command. */
+const EXEC_PROGRAM = /^exec_(create|start): \S*/;
+
 const requests = new AsyncLocalStorage<{ by?: string }>();
 
 /**
@@ -48,6 +52,7 @@ export async function attributeEventsTo<T>(user: string, action: () => T | Promi
 
 export class EventBus {
   readonly #clock: Clock;
+  readonly #strict: Strict;
   readonly #ring: EngineEvent[] = [];
   readonly #listeners = new Set<Notifier>();
   #count = 0;
@@ -56,15 +61,16 @@ export class EventBus {
   #hasForgotten = false;
   #copy: ((event: EngineEvent) => void) | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, strict: Strict = NOT_STRICT) {
+    this.#strict = strict;
     this.#clock = clock;
   }
 
   /** Opens a bus that starts with the previous daemon's events. */
-  static async open(clock: Clock, files: EventStore): Promise<EventBus> {
-    const bus = new EventBus(clock);
+  static async open(clock: Clock, files: EventStore, strict?: Strict): Promise<EventBus> {
+    const bus = new EventBus(clock, strict);
     const { events, isAll } = await files.load();
-    bus.#count = bus.#ring.push(...events);
+    bus.#count = bus.#ring.push(...events.map((event) => bus.#redacted(event)));
     bus.#files = files;
     bus.#hasForgotten = !isAll;
     return bus;
@@ -93,11 +99,16 @@ export class EventBus {
     const requested = UNATTRIBUTED_ACTIONS.test(event.action) ? undefined : requests.getStore();
     // Labels become attributes, so drop any "by" label that an image could use to forge the user.
     const { by: _label, ...attributes } = event.attributes;
-    const complete = { ...event, attributes: { ...attributes, ...requested }, atUs: this.#lastUs };
+    const complete = this.#redacted({ ...event, attributes: { ...attributes, ...requested }, atUs: this.#lastUs });
     this.#ring[this.#count++ % EVENTS_RETAINED] = complete;
     this.#files?.add(complete);
     this.#copy?.(complete);
     for (const listener of this.#listeners) listener.raise();
+  }
+
+  #redacted(event: EngineEvent): EngineEvent {
+    if (!this.#strict.has("exec-arguments")) return event;
+    return { ...event, action: EXEC_PROGRAM.exec(event.action)?.[0] ?? event.action };
   }
 
   /** The retained events, oldest first. Call `follow` in the same tick to avoid gaps and duplicates. */

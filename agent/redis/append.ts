@@ -2,6 +2,7 @@
 // index of its runs (consecutive entries from the same minute): "MINUTE POSITION FIRST-ID LAST-ID BYTES".
 
 import type { RedisRecord } from "../../proto/model/redis/sink.ts";
+import { isWriteOnly } from "../../proto/model/redis/worker-url.ts";
 import type { RedisConnection } from "./connection.ts";
 import { MINUTE_MS, clusterKey, dayOf, expiryOf, minuteOf, streamKey } from "./keys.ts";
 
@@ -9,13 +10,16 @@ export const RUN_BYTES = 262_144;
 /** Memory overhead of a record, in addition to its fields. */
 const RECORD_BYTES = 200;
 
-/** A full Redis rejects a script at its first write or not at all, so the three keys stay consistent. */
+/** A full Redis rejects a script at its first write or not at all, so the keys stay consistent. A write-only user cannot read the stream's last entry, and has a fourth key with the length and last ID that such a user left. */
 const APPEND = `
-local stream, index, writer = unpack(KEYS)
+local stream, index, writer, tail = unpack(KEYS)
 local minute, expiry, number, bytes = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
 local stored = tonumber(redis.call('GET', writer) or 0)
-local position = string.format('%010d', redis.call('XLEN', stream))
-local top = redis.call('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1]
+local length = redis.call('XLEN', stream)
+local position = string.format('%010d', length)
+local top
+if tail then top = string.match(redis.call('GET', tail) or '', '^' .. length .. ' (%S+)$')
+else top = (redis.call('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1] or {})[1] end
 local run = redis.call('ZREVRANGEBYLEX', index, '(' .. minute .. '~', '[' .. minute, 'LIMIT', 0, 1)[1]
 local at, first, last = 5
 while at <= #ARGV do
@@ -30,12 +34,13 @@ if not first then return end
 redis.call('SET', writer, number, 'EX', 172800)
 if run and top then
   local runPosition, runFirst, runLast, runBytes = string.match(run, ' (%S+) (%S+) (%S+) (%S+)')
-  if runLast == top[1] and runBytes + bytes <= ${RUN_BYTES} then
+  if runLast == top and runBytes + bytes <= ${RUN_BYTES} then
     redis.call('ZREM', index, run)
     position, first, bytes = runPosition, runFirst, runBytes + bytes
   end
 end
 redis.call('ZADD', index, 0, table.concat({minute, position, first, last, bytes}, ' '))
+if tail then redis.call('SET', tail, redis.call('XLEN', stream) .. ' ' .. last, 'EX', 120) end
 redis.call('PEXPIREAT', stream, expiry)
 redis.call('PEXPIREAT', index, expiry)`;
 
@@ -60,6 +65,7 @@ export async function append(
   for (const { atMs, bytes, records } of runsOf(what.records)) {
     const stream = streamKey(setting, what.name, dayOf(atMs));
     const keys = [stream, `${stream}:index`, clusterKey(setting, `writer:${what.writer.id}`)];
+    if (isWriteOnly(setting)) keys.push(`${stream}:tail`);
     const words = [minuteOf(atMs), expiryOf(setting, dayOf(atMs)), number, bytes, ...records.flatMap(recordArgs)];
     await connection.call((client) => client.call("EVAL", [APPEND, keys.length, ...keys, ...words]), signal);
     number += records.length;

@@ -9,6 +9,7 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
 import type { RedisRecord, Series } from "../../proto/model/redis/sink.ts";
+import { isWriteOnly } from "../../proto/model/redis/worker-url.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { append } from "./append.ts";
 import type { Backlog } from "./backlog.ts";
@@ -93,10 +94,11 @@ export class Sender {
     const range = { name: "probe", nowMs, sinceMs: nowMs, untilMs: nowMs };
     const writer = { id: newId(this.#options.random), records: 0 };
     await append(this.connection, { name: range.name, records: [{ atMs: nowMs, fields: {} }], writer }, signal);
-    await Array.fromAsync(readRecords(this.connection, range, signal));
     const losses = new Losses(this.#options);
     losses.add(range.name, { ...range, records: 0 });
     await losses.send(this.connection, signal);
+    if (isWriteOnly(this.connection.setting)) return;
+    await Array.fromAsync(readRecords(this.connection, range, signal));
     await losses.count(this.connection, range, signal);
   }
 

@@ -14,8 +14,11 @@ import type {
   Loss,
   Series,
 } from "../../proto/model/redis/sink.ts";
+import { isWriteOnly, workerSetting } from "../../proto/model/redis/worker-url.ts";
+import { type Strict, strictError } from "../../proto/model/strict.ts";
 import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
 import { Backlog } from "./backlog.ts";
+import { checkWriteOnly } from "./check-write-only.ts";
 import { MINUTE_MS, seriesName } from "./keys.ts";
 import { Losses, type LossPeriod } from "./losses.ts";
 import { redisMetrics } from "./metrics.ts";
@@ -33,6 +36,7 @@ const ADDRESS_UNKNOWN = "this node has not received the Redis address from a man
 export interface RedisSinkOptions extends StateFile {
   readonly clock: Clock;
   readonly random: Random;
+  readonly strict?: Strict;
 }
 
 export class RedisSink implements RecordSink {
@@ -60,6 +64,10 @@ export class RedisSink implements RecordSink {
 
   get isSet(): boolean {
     return this.#deps !== undefined;
+  }
+
+  get isWriteOnly(): boolean {
+    return this.#sender !== undefined && isWriteOnly(this.#sender.connection.setting);
   }
 
   /** Applies the setting received from the managers. Undefined means that the cluster has no Redis. */
@@ -103,11 +111,11 @@ export class RedisSink implements RecordSink {
       lost: this.#lost[topic],
     }));
     if (this.#sender === undefined)
-      return { address: "", retentionMs: 0, state: "connecting", error: ADDRESS_UNKNOWN, topics };
+      return { address: "", retentionMs: 0, state: "connecting", error: ADDRESS_UNKNOWN, topics, hasWorkerUrl: false };
     const { connection, state } = this.#sender;
-    const { address, retentionMs } = connection.setting;
+    const { address, retentionMs, workerUrl } = connection.setting;
     const how = isSwarmError(state) ? { state: "failing", error: state.message } : { state, error: "" };
-    return { address, retentionMs, ...how, topics };
+    return { address, retentionMs, ...how, topics, hasWorkerUrl: workerUrl !== undefined };
   }
 
   metrics(): readonly MetricFamily[] {
@@ -120,12 +128,24 @@ export class RedisSink implements RecordSink {
   }
 
   async check(setting: RedisSetting, signal: AbortSignal): Promise<void> {
+    if (setting.workerUrl === undefined && this.#options.strict?.has("redis-worker-url") === true)
+      throw strictError(
+        "redis-worker-url",
+        "workers need a write-only Redis user: set it with --redis-worker-url-stdin",
+      );
+    await this.#checkUser(setting, signal);
+    if (setting.workerUrl !== undefined) await this.#checkUser(workerSetting(setting), signal);
+  }
+
+  async #checkUser(setting: RedisSetting, signal: AbortSignal): Promise<void> {
     const sender = new Sender(setting, this.#senderOptions());
+    const prefix = isWriteOnly(setting) ? "workers cannot use" : "cannot use";
     try {
       await sender.probe(signal);
+      if (isWriteOnly(setting)) await checkWriteOnly(sender.connection, signal);
     } catch (error) {
       signal.throwIfAborted();
-      throw isSwarmError(error) ? new SwarmError("FailedPrecondition", `cannot use ${error.message}`) : error;
+      throw isSwarmError(error) ? new SwarmError("FailedPrecondition", `${prefix} ${error.message}`) : error;
     } finally {
       sender.stop();
     }

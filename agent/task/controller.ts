@@ -466,7 +466,10 @@ export class ContainerController implements Controller {
           clock,
         };
         const capsule = await capsuleOf(source, signal);
-        if (redis !== undefined) offerCapsule(redis, { capsule, nodeId: this.#task.nodeId, nodeName: node.hostname });
+        const omitsLog = this.#deps.strict?.has("redis-log-tails") === true && this.spec.logDriver !== REDIS_DRIVER;
+        const sent = omitsLog ? { ...capsule, log: [] } : capsule;
+        if (redis !== undefined)
+          offerCapsule(redis, { capsule: sent, nodeId: this.#task.nodeId, nodeName: node.hostname });
         await capsules.put(capsule);
       });
     } catch (error) {

@@ -27,6 +27,7 @@ import { type DaemonContext, openComponents } from "./components.ts";
 import { checkPort, readCertificate } from "./dashboard/checks.ts";
 import { chooseImagePort } from "./image-port.ts";
 import { SwarmNode } from "./node.ts";
+import { securityWarnings } from "./security-warnings.ts";
 import { withNetworkService } from "./services/network-control.ts";
 import { claimStateLevel } from "./state-level.ts";
 import { type DaemonOptions, loadDaemonOptions } from "./options.ts";
@@ -61,6 +62,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   // A daemon that `tsswarm system shutdown` starts only stops the containers, and serves no API.
   const isShutdown = process.env[SHUTDOWN_VARIABLE] === "1";
   if (!isShutdown) recordArguments(context, settings);
+  if (!isShutdown) for (const warning of securityWarnings(options)) logger.warn(warning);
   const dashboard = isShutdown ? undefined : options.dashboard;
   if (dashboard?.files !== undefined) await readCertificate(dashboard.files);
   // Only a warning, because the node's containers matter more than its routes.

@@ -5,10 +5,14 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
 import { type RecordSink, DAY_MS } from "../../proto/model/redis/sink.ts";
+import { REDIS, REDIS_WORKER_URL } from "../../proto/model/features.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
+import { checkWorkerUrl } from "../../proto/model/redis/worker-url.ts";
 import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
 import { fieldError } from "./validate/fields.ts";
 
 const RETENTION_DAYS = 30;
@@ -30,21 +34,51 @@ export async function setRedis(
     await store.update((tx) => {
       for (const { id } of tx.redisSettings.all()) tx.redisSettings.remove(id);
     });
-    return {};
+    return { warnings: [] };
   }
   const [cluster] = store.view().clusters.all();
   assert(cluster !== undefined, "the cluster object exists on a leader");
   const [before] = store.view().redisSettings.all();
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = normalizeRedisSetting(changed(before ?? first, request));
-  if (request.url !== undefined || request.caPem !== undefined) await redis?.check(setting, signal);
+  checkWorkerUrl(setting);
+  if (before?.workerUrl === undefined && setting.workerUrl !== undefined) checkNodesSupport(store.view());
+  if ((request.url ?? request.workerUrl ?? request.caPem) !== undefined) await redis?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
       throw new SwarmError("OutOfSequence", "the Redis setting was changed concurrently; try again");
     if (before === undefined) tx.redisSettings.create(setting);
     else tx.redisSettings.update(setting);
   });
-  return {};
+  return { warnings: warningsOf({ before, after: setting }, request) };
+}
+
+function checkNodesSupport(view: ReadTx): void {
+  const { level, what } = REDIS_WORKER_URL;
+  for (const { engineVersion, hostname } of view.nodes.all().map((node) => node.description))
+    if (levelOfVersion(engineVersion) === REDIS.level)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `${what} needs every node at tsswarm ${firstReleaseOfLevel(level)} or later; ${hostname} runs ${engineVersion}: upgrade it first`,
+      );
+}
+
+function warningsOf(
+  { after, before }: { readonly before: RedisSetting | undefined; readonly after: RedisSetting },
+  request: SetRedisRequest,
+): readonly string[] {
+  const warnings: string[] = [];
+  if (after.workerUrl === undefined && (request.url ?? request.workerUrl) !== undefined)
+    warnings.push(
+      "every worker can read all records in Redis: give workers a write-only user with --redis-worker-url-stdin",
+    );
+  if (after.workerUrl !== undefined && before?.workerUrl === undefined && before?.url === after.url)
+    warnings.push("workers have had the managers' Redis password: change it, and set it with --redis-url-stdin");
+  if (before === undefined)
+    warnings.push(
+      "capsules in Redis contain the end of each task's log, except from daemons with --strict redis-log-tails",
+    );
+  return warnings;
 }
 
 function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
@@ -61,5 +95,6 @@ function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
     );
   if (retentionMs < DAY_MS || retentionMs > RETENTION_DAYS_MAX * DAY_MS)
     throw fieldError("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
-  return { ...before, url, address: redisAddress(parsed), caPem, retentionMs };
+  const workerUrl = request.workerUrl === "" ? undefined : (request.workerUrl ?? before.workerUrl);
+  return { ...before, url, workerUrl, address: redisAddress(parsed), caPem, retentionMs };
 }

@@ -1,9 +1,11 @@
 // Tracks the credentials sent to one agent, for the registries of its tasks' images and for Redis, and computes the
 // changes that bring it up to date. Pure.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
+import { NodeRole } from "../../proto/gen/specs.ts";
 import { REDIS, REGISTRY_CREDENTIALS, SERVICE_CREDENTIALS } from "../../proto/model/features.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { registryOfImage } from "../../proto/model/image/reference.ts";
@@ -14,6 +16,7 @@ import {
   isClusterCredential,
 } from "../../proto/model/image/registry-credentials.ts";
 import type { NormalizedRegistryCredential, NormalizedTask } from "../../proto/model/objects.ts";
+import { workerSetting } from "../../proto/model/redis/worker-url.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -43,7 +46,7 @@ export class CredentialSet {
       changes.push({ action: AssignmentChange_Action.UPDATE, item: { $case: "registryCredential", value } });
     }
     const redis = this.#wantedRedis(view);
-    if (redis !== this.#sentRedis) {
+    if (!equalValues(redis, this.#sentRedis)) {
       this.#sentRedis = redis;
       const action = redis === undefined ? AssignmentChange_Action.REMOVE : AssignmentChange_Action.UPDATE;
       changes.push({ action, item: { $case: "redisSetting", value: redis ?? RedisSetting.create() } });
@@ -52,7 +55,7 @@ export class CredentialSet {
   }
 
   isCurrent(view: ReadTx): boolean {
-    if (this.#wantedRedis(view) !== this.#sentRedis) return false;
+    if (!equalValues(this.#wantedRedis(view), this.#sentRedis)) return false;
     const wanted = this.#wanted(view);
     return wanted.size === this.#sent.size && [...wanted].every(([id, value]) => this.#sent.get(id) === value);
   }
@@ -62,7 +65,9 @@ export class CredentialSet {
   }
 
   #wantedRedis(view: ReadTx): RedisSetting | undefined {
-    return view.redisSettings.count() > 0 && this.#level(view) >= REDIS.level ? view.redisSettings.all()[0] : undefined;
+    const setting = view.redisSettings.count() > 0 ? view.redisSettings.all()[0] : undefined;
+    if (setting === undefined || this.#level(view) < REDIS.level) return undefined;
+    return view.nodes.get(this.#nodeId)?.role === NodeRole.MANAGER ? setting : workerSetting(setting);
   }
 
   #wanted(view: ReadTx): ReadonlyMap<string, NormalizedRegistryCredential> {

@@ -394,6 +394,8 @@ export class Dispatcher {
           this.#end(id, removed(id));
           this.#life.removed(id);
         } else this.#sessions.get(id)?.changed.raise();
+        // The role decides which Redis URL the node gets.
+        if (event.old?.role !== object.role) this.#sessions.get(id)?.work.raise();
         if (managerStatus !== undefined) this.#findManagers();
       } else if (kind === "cluster") {
         for (const session of this.#sessions.values()) session.changed.raise();

@@ -3,10 +3,11 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
+import type { SetRedisRequest } from "../../proto/gen/redis.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
 import type { FeatureFinder } from "../../proto/model/feature-finder.ts";
-import { features } from "../../proto/model/features.ts";
+import { REDIS_WORKER_URL, features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { TRAFFIC_CANARIES } from "../../proto/model/routes/features.ts";
 import { storedRouter, withKeptSettings } from "../../proto/model/service/kept-settings.ts";
@@ -26,6 +27,7 @@ const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
   createNetwork: "network",
   updateNode: "node",
   updateCluster: "cluster",
+  setRedis: "redisSetting",
 };
 
 function specsOf({ name, request }: Call): readonly (object | undefined)[] {
@@ -47,9 +49,11 @@ export function checkLeaderSupports(
   const kind = KINDS[call.name as keyof ControlService];
   if (kind === undefined) return;
   const hasCanary = (call.request as { readonly trafficCanary?: object }).trafficCanary !== undefined;
+  const hasWorkerUrl = ((call.request as Partial<SetRedisRequest>).workerUrl ?? "") !== "";
   const unknown = specsOf(call)
     .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
     .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
+    .concat(hasWorkerUrl ? [REDIS_WORKER_URL] : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(

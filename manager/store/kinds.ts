@@ -319,7 +319,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     message: RedisSetting,
     normalize: normalizeRedisSetting,
     lookups: {},
-    secrets: { url: "never shown" },
+    secrets: { url: "never shown", workerUrl: "never shown" },
   },
   userCa: { message: UserCa, normalize: withMeta, lookups: {}, secrets: { keyPem: "never shown" } },
   user: { message: User, normalize: normalizeUser, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },

@@ -41,6 +41,14 @@ export const SERVICE_CREDENTIALS: Feature = {
 /** Older nodes are not sent the setting. */
 export const REDIS: Feature = { level: 2, what: "using Redis", fields: ["RedisSetting"], otherwise: "refuse" };
 
+/** Older nodes must read in order to write, and older leaders would send workers both URLs. */
+export const REDIS_WORKER_URL: Feature = {
+  level: 3,
+  what: "a separate Redis user for workers",
+  fields: ["RedisSetting.workerUrl?"],
+  otherwise: "refuse",
+};
+
 const STACKS: Feature = {
   level: 2,
   what: "deploying or removing a stack",
@@ -301,6 +309,7 @@ export const FEATURES: readonly Feature[] = [
   REGISTRY_CREDENTIALS,
   SERVICE_CREDENTIALS,
   REDIS,
+  REDIS_WORKER_URL,
   FILES,
   GATEWAY_HOSTS,
   REDIS_LOGS,

@@ -17,6 +17,8 @@ export const STRICT_CHECKS = {
   "git-token": "Sends a build's git token only over https, and only to the server that it is for",
   "link-local": "Blocks traffic from containers to link-local addresses, such as a cloud's metadata service",
   "pids-limit": "Limits the processes of containers that set no limit",
+  "redis-log-tails": "Sends the end of a task's log to Redis only with the redis log driver",
+  "redis-worker-url": "Rejects a Redis setting that gives workers the managers' password",
   "registry-tls": "Verifies the token servers and redirect targets of insecure registries",
 } as const;
 

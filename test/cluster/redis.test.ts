@@ -82,7 +82,10 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.match(wrong.stderr, /cannot use Redis at redis:\/\/[\d.:]+ check the user and password/);
     assert.match((await set(`redis://${plain.addr}`)).stderr, /check the user and password/);
     assert.match((await set(`${plain.url}/99`)).stderr, /DB index is out of range/);
-    assert.equal((await set(`\uFEFF${plain.url}\r\n`, "--redis-retention", "2d")).stderr, "");
+    assert.match(
+      (await set(`\uFEFF${plain.url}\r\n`, "--redis-retention", "2d")).stderr,
+      /^WARNING: every worker can read .*\nWARNING: capsules .*\n$/,
+    );
     await onWorker(`redis://${plain.addr}`, "ready");
     const scrape = async (node: string): Promise<string> =>
       (await lab.http(node, "http://127.0.0.1:9323/metrics")) ?? "";
@@ -98,7 +101,10 @@ describe("with a real Redis", { concurrency: true }, () => {
     const url = `rediss://tsswarm:hush-hush@${tls.addr}/2`;
     assert.match((await set(url)).stderr, /--redis-ca/);
     writeFileSync(`${lab.scratch}/ca.pem`, caPem);
-    assert.equal((await set(url, "--redis-ca", `${lab.scratch}/ca.pem`)).stderr, "");
+    assert.match(
+      (await set(url, "--redis-ca", `${lab.scratch}/ca.pem`)).stderr,
+      /^WARNING: every worker can read .*\n$/,
+    );
     await onWorker(`rediss://${tls.addr}/2`, "ready");
     assert.match((await lab.tsswarm("w1", ["info"])).stdout, /Retention:\s+48h0m0s\s+State:\s+ready/);
     assert.equal(await tls.cli("acl", "log"), "");

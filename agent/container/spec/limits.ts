@@ -3,6 +3,7 @@
 import { posix } from "node:path";
 import type { SpecResources } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Strict } from "../../../proto/model/strict.ts";
 import { isNetworkSysctl } from "../../../proto/model/task/sysctl.ts";
 import type { ContainerRequest } from "../request.ts";
 
@@ -10,6 +11,9 @@ import type { ContainerRequest } from "../request.ts";
 export const PERIOD_US = 100_000;
 /** The kernel's minimum quota. */
 const QUOTA_US_MIN = 1_000;
+
+/** Threads count too. */
+const STRICT_PIDS = 4_096;
 
 type Limited = Pick<ContainerRequest, "limits" | "options">;
 
@@ -40,6 +44,12 @@ export function changedResources({
     ...(had.memory === undefined ? {} : { memory: { limit: -1, swap: -1, reservation: -1, ...has.memory } }),
     ...(had.pids === undefined ? {} : { pids: { limit: -1, ...has.pids } }),
   };
+}
+
+/** With the strict check, a container that has no limit on its processes gets one. */
+export function withStrictPids(resources: SpecResources, strict: Strict | undefined): SpecResources {
+  const isUnlimited = (resources.pids?.limit ?? 0) <= 0;
+  return isUnlimited && strict?.has("pids-limit") === true ? { ...resources, pids: { limit: STRICT_PIDS } } : resources;
 }
 
 function specCpu({ limits, options }: Limited): NonNullable<SpecResources["cpu"]> {

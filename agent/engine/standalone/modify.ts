@@ -5,7 +5,7 @@ import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { prepareContainer } from "../../container/create.ts";
-import { changedResources } from "../../container/spec/limits.ts";
+import { changedResources, withStrictPids } from "../../container/spec/limits.ts";
 import type { Reservation } from "../../network/request.ts";
 import { checkCpus, peerOf } from "../config.ts";
 import { checkName } from "../container-index.ts";
@@ -38,7 +38,8 @@ export async function update(
   if (after.config.autoRemove && hasRestartPolicy(after))
     throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
-  const resources = changedResources({ before: container.stored.config, after: after.config });
+  const changed = changedResources({ before: container.stored.config, after: after.config });
+  const resources = withStrictPids(changed, container.deps.strict);
   const { running } = container.live;
   if (running !== undefined) await unlessExited(running, () => running.update(resources));
   await container.store(after);

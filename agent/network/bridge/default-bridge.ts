@@ -26,7 +26,7 @@ import { type PortElement, type Subnets, portElements } from "./rules.ts";
 import { addressAt, gatewayOf, nextAddress, offsetOf } from "./subnet.ts";
 import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
-export interface DefaultBridgeOptions extends Pick<HostForwardingOptions, "ipForwardNoDrop"> {
+export interface DefaultBridgeOptions extends Pick<HostForwardingOptions, "ipForwardNoDrop" | "strict"> {
   /** `<state>/network`. */
   readonly dir: string;
   readonly clock: Clock;
@@ -304,6 +304,11 @@ export class DefaultBridge {
       port: printPort(port),
       reason,
     });
+  }
+
+  /** Applies the host's forwarding rules to a new bridge with a custom name. */
+  async guardBridges(): Promise<void> {
+    await this.#forwarding.ensure();
   }
 
   /** Runs the periodic check now. */

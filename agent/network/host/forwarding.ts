@@ -5,9 +5,10 @@ import { type NetworkWorker, nftables, rtnetlink } from "../../../native/index.t
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
+import type { Strict } from "../../../proto/model/strict.ts";
 import { keepAcceptingRouterAdvertisements } from "../bridge/host-v6.ts";
 import type { Family } from "../bridge/rules.ts";
-import { ruleText } from "../rule-helpers.ts";
+import { type Message, type TableName, type TableRule, ruleText } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 import { dockerBridges } from "./docker-chains.ts";
 import {
@@ -20,6 +21,7 @@ import {
 } from "./forward-rules.ts";
 import { readForwardingRecord, writeForwardingRecord } from "./forwarding-record.ts";
 import { HostChains } from "./host-chains.ts";
+import { LINK_LOCAL_TABLE, linkLocalMessages, linkLocalRules } from "./link-local-rules.ts";
 import { UserChain } from "./user-chain.ts";
 
 const SYSCTL = { v4: "net/ipv4/ip_forward", v6: "net/ipv6/conf/all/forwarding" } as const;
@@ -33,6 +35,7 @@ export interface HostForwardingOptions {
   readonly logger: Logger;
   /** Lets the host route foreign traffic even if tsswarm turned forwarding on. */
   readonly ipForwardNoDrop?: boolean;
+  readonly strict?: Strict;
   /** Returns the names of our bridges, which users can choose. */
   readonly bridges: () => readonly string[];
 }
@@ -82,6 +85,7 @@ export class HostForwarding {
    */
   release(): Promise<void> {
     return this.#turn.run(async () => {
+      await this.#writeTable(LINK_LOCAL_TABLE, [], linkLocalMessages);
       const guarded = this.#options.ipForwardNoDrop === true ? [] : await this.#recorded();
       if (guarded.length > 0 && (await this.#bridges()).local.some((name) => !isOwnInterface(name))) return;
       const redirects = await readSysctl(ACCEPT_REDIRECTS);
@@ -93,14 +97,25 @@ export class HostForwarding {
   }
 
   async #writeRules(guarded: readonly Family[]): Promise<void> {
+    const own = [...OWN_INTERFACES, ...this.#options.bridges().filter((name) => !isOwnInterface(name))];
+    const blocked = this.#options.strict?.has("link-local") === true ? own : [];
+    await this.#writeTable(LINK_LOCAL_TABLE, linkLocalRules(blocked), linkLocalMessages);
     const wanted = forwardRules({
       guarded,
-      own: [...OWN_INTERFACES, ...this.#options.bridges().filter((name) => !isOwnInterface(name))],
+      own,
       dockerBridges: await dockerBridges(this.#chains),
       uplinkBridges: guarded.length === 0 ? [] : (await this.#bridges()).uplink,
     });
-    await this.#chains.change(FORWARD_TABLE, (found) =>
-      found.map(ruleText).join() === wanted.map(ruleText).join() ? [] : forwardMessages(wanted),
+    await this.#writeTable(FORWARD_TABLE, wanted, forwardMessages);
+  }
+
+  async #writeTable<Rule extends TableRule>(
+    table: TableName,
+    wanted: readonly Rule[],
+    messages: (rules: readonly Rule[]) => readonly Message[],
+  ): Promise<void> {
+    await this.#chains.change(table, (found) =>
+      found.map(ruleText).join() === wanted.map(ruleText).join() ? [] : messages(wanted),
     );
   }
 

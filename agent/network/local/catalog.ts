@@ -13,6 +13,7 @@ import { isIpv6Enabled } from "../bridge/host-v6.ts";
 import type { DefaultBridge } from "../bridge/default-bridge.ts";
 import { allocateSubnets } from "./ipam.ts";
 import { Bridges } from "./bridges.ts";
+import { isOwnInterface } from "../host/forward-rules.ts";
 import type { Firewall } from "./firewall.ts";
 import type { Members } from "./members.ts";
 import {
@@ -22,6 +23,7 @@ import {
   NONE,
   type LocalNetworkRequest,
   OPTION,
+  bridgeOf,
   entryOf,
   isPredefined,
 } from "./network.ts";
@@ -130,6 +132,7 @@ export class Catalog {
         throw error;
       }
       this.#networks.set(network.id, network);
+      if (!isOwnInterface(bridgeOf(entry))) await this.#options.bridge.guardBridges();
       return network;
     }, signal);
   }

@@ -93,8 +93,9 @@ export class Shipment {
     await this.#save(signal);
   }
 
-  /** An earlier daemon may have sent more lines than its cursor recorded. */
+  /** An earlier daemon may have sent more lines than its cursor recorded. Readers skip lines that are sent again. */
   async #catchUp(signal: AbortSignal): Promise<void> {
+    if (this.#deps.redis.isWriteOnly === true) return;
     const last = await newestRecord(this.#deps.redis, lineSeries(this.#cursor.task.id), signal);
     if (last === undefined) return;
     const line = lineFromRecord(last).number;

@@ -1,26 +1,47 @@
 // The Redis flags of `swarm update`. The URL contains a password, so it is never passed on the command line.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
+import { REDIS_WORKER_URL } from "../../../proto/model/features.ts";
 import { DAY_MS } from "../../../proto/model/redis/sink.ts";
 import type { Context } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
 import { validatedBy } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
 import { readBounded, readInput } from "../small-files.ts";
 
 export interface RedisOptions {
   readonly redisUrlStdin?: boolean;
+  readonly redisWorkerUrlStdin?: boolean;
+  readonly redisWorkerUrlRm?: boolean;
   readonly redisCa?: string;
   readonly redisRetention?: string;
   readonly redisRm?: boolean;
 }
 
+interface UrlInput {
+  readonly flag: string;
+  readonly prompt: string;
+}
+
+const MANAGERS: UrlInput = { flag: "--redis-url-stdin", prompt: "Redis URL: " };
+const WORKERS: UrlInput = { flag: "--redis-worker-url-stdin", prompt: "Redis URL for workers: " };
+
 export function addRedisFlags(command: Command): Command {
   return command
     .option("--redis-url-stdin", "Store events, stats, capsules and logs in Redis, reading its URL from STDIN")
+    .option(
+      "--redis-worker-url-stdin",
+      "Give workers a write-only Redis user, reading its URL from STDIN (after the managers' URL, if both are set)",
+    )
+    .addOption(
+      new Option("--redis-worker-url-rm", "Give workers the managers' Redis URL again").conflicts(
+        "redisWorkerUrlStdin",
+      ),
+    )
     .option("--redis-ca <pem-file>", 'Trust only this CA for TLS to Redis ("" restores the public CAs)')
     .option(
       "--redis-retention <duration>",
@@ -33,14 +54,20 @@ export function addRedisFlags(command: Command): Command {
 /** Returns undefined if no Redis flag is set. Throws InvalidArgument. */
 export async function redisRequest(context: Context, options: RedisOptions): Promise<SetRedisRequest | undefined> {
   const { redisCa, redisRetention, redisRm: remove = false, redisUrlStdin = false } = options;
-  if (!redisUrlStdin && redisCa === undefined && redisRetention === undefined) return remove ? { remove } : undefined;
+  const { redisWorkerUrlRm = false, redisWorkerUrlStdin = false } = options;
+  if (!redisUrlStdin && !redisWorkerUrlStdin && !redisWorkerUrlRm && (redisCa ?? redisRetention) === undefined)
+    return remove ? { remove } : undefined;
   if (remove) throw new SwarmError("InvalidArgument", "--redis-rm cannot be combined with other --redis flags");
-  return {
+  if (redisWorkerUrlStdin) await checkDaemonSupports(context, REDIS_WORKER_URL);
+  const request = {
     remove,
     caPem: redisCa === undefined || redisCa === "" ? redisCa : certificatesIn(redisCa),
     retentionMs: redisRetention === undefined ? undefined : retention(redisRetention),
-    url: redisUrlStdin ? await readUrl(context) : undefined,
   };
+  const inputs = [...(redisUrlStdin ? [MANAGERS] : []), ...(redisWorkerUrlStdin ? [WORKERS] : [])];
+  const urls = await readUrls(context, inputs);
+  const workerUrl = redisWorkerUrlRm ? "" : urls[inputs.indexOf(WORKERS)];
+  return { ...request, url: urls[inputs.indexOf(MANAGERS)], workerUrl };
 }
 
 function retention(text: string): number {
@@ -48,16 +75,28 @@ function retention(text: string): number {
   return /^\d{1,6}d$/.test(text) ? Number(text.slice(0, -1)) * DAY_MS : parseDuration(text);
 }
 
-async function readUrl(context: Context): Promise<string> {
-  const { flawOf, lines } = decodeTextFile(
-    context.stdin.isTTY === true
-      ? Buffer.from(await promptLine(context, "Redis URL: ", { isHidden: true }))
-      : await readInput(context.stdin as AsyncIterable<Buffer>),
-  );
-  const url = lines.join("\n").trim();
-  const flaw = url === "" ? "is empty: give a URL such as redis://:PASSWORD@HOST:6379" : flawOf(url);
-  if (flaw !== undefined) throw new SwarmError("InvalidArgument", `--redis-url-stdin: the input ${flaw}`);
-  return url;
+/** Reads one line for each input. Further lines go to the last, which makes it invalid. */
+async function readUrls(context: Context, inputs: readonly UrlInput[]): Promise<readonly string[]> {
+  if (inputs.length === 0) return [];
+  const { flawOf, lines } = decodeTextFile(await readAll(context, inputs));
+  const given = lines.join("\n").trim().split("\n");
+  return inputs.map(({ flag }, at) => {
+    const url = given
+      .slice(at, at === inputs.length - 1 ? undefined : at + 1)
+      .join("\n")
+      .trim();
+    const empty = at === 0 ? "is empty" : "has no second line";
+    const flaw = url === "" ? `${empty}: give a URL such as redis://:PASSWORD@HOST:6379` : flawOf(url);
+    if (flaw !== undefined) throw new SwarmError("InvalidArgument", `${flag}: the input ${flaw}`);
+    return url;
+  });
+}
+
+async function readAll(context: Context, inputs: readonly UrlInput[]): Promise<Buffer> {
+  if (context.stdin.isTTY !== true) return readInput(context.stdin as AsyncIterable<Buffer>);
+  const typed: string[] = [];
+  for (const { prompt } of inputs) typed.push(await promptLine(context, prompt, { isHidden: true }));
+  return Buffer.from(typed.join("\n"));
 }
 
 /** Extracts only the certificates, so that a private key in the same file is not sent. */

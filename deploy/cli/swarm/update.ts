@@ -120,7 +120,8 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   const { dashboardRoute, ...others } = options;
   try {
     if (redis !== undefined) {
-      await control.setRedis(redis, { signal });
+      const { warnings } = await control.setRedis(redis, { signal });
+      for (const warning of warnings) warn(context, `WARNING: ${warning}`);
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
     const settings = flags.filter((flag) => !/^--(redis|webhook|acme|dashboard)/.test(flag));

@@ -39,6 +39,7 @@ function infoJson(info: InfoResponse, docker: object, settings: ClusterSpec | un
       CgroupVersion: info.cgroupVersion,
       Architecture: info.description?.platform?.architecture ?? "",
       RootDir: info.stateDir,
+      StrictChecks: info.strictChecks,
       Swarm: {
         ...membershipJson(info),
         RemoteManagers: info.managers.map((Addr) => ({
@@ -114,6 +115,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
     ["Total Memory", printBytes(description?.resources?.memoryBytes ?? 0)],
     ["Name", description?.hostname ?? ""],
     ["Root Dir", info.stateDir],
+    ["Strict Checks", info.strictChecks.join(", ") || "none"],
     ["Default Address Pools", info.defaultAddressPools.map(({ base, size }) => `Base: ${base}, Size: ${size}`)],
   ];
 }

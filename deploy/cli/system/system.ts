@@ -1,8 +1,8 @@
 // `tsswarm system`: disk usage, events, backup, restore and shutdown.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { printBytes } from "../../../proto/base/units.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { addDf } from "./df.ts";
 import { addDialStdio } from "./dial-stdio.ts";
 import { addEvents } from "./events.ts";
@@ -11,6 +11,9 @@ import { pipeBackup, writeBackup } from "./backup-file.ts";
 import { readPassphrase, takeBackup } from "./backup-secrets.ts";
 import { addRestore } from "./restore.ts";
 import { addShutdown } from "./shutdown.ts";
+
+const UNENCRYPTED =
+  "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords: use --passphrase-file, or --unencrypted to accept that.";
 
 export function addSystem(command: Command, context: Context): void {
   addDf(command.command("df"), context);
@@ -25,16 +28,22 @@ export function addSystem(command: Command, context: Context): void {
       "New file to write, or - for STDOUT. It contains the cluster's keys, so keep it secret",
     )
     .option("--passphrase-file <file>", "Encrypt with the passphrase in this file (required to include secrets)")
-    .action(async (options: { output: string; passphraseFile?: string }) => {
+    .addOption(new Option("--unencrypted", "Do not warn that the backup is not encrypted").conflicts("passphraseFile"))
+    .action(async (options: { output: string; passphraseFile?: string; unencrypted?: boolean }) => {
       const passphrase = await readPassphrase(context, options.passphraseFile);
-      if (options.output === "-") return pipeBackup(context.stdout, takeBackup(context, passphrase));
-      const bytes = await writeBackup(options.output, () => takeBackup(context, passphrase));
+      const chunks = async function* (): ReturnType<typeof takeBackup> {
+        yield* takeBackup(context, passphrase);
+        if (passphrase === "" && options.unencrypted !== true) warn(context, UNENCRYPTED);
+      };
+      if (options.output === "-") return pipeBackup(context.stdout, chunks());
+      const bytes = await writeBackup(options.output, chunks);
       print(context, `Backup of the swarm written to ${options.output} (${printBytes(bytes)}).`);
       print(
         context,
         passphrase !== ""
           ? "The backup is encrypted and cannot be read or restored without the passphrase."
-          : "It contains the swarm's keys and join tokens: anyone who can read it can join the swarm as a manager.",
+          : "It contains the swarm's keys and join tokens: anyone who can read it can join the swarm as a manager.\n" +
+              "That includes the keys of the CAs, and any stored registry passwords.",
       );
     });
 

@@ -12,6 +12,7 @@ import {
   type RestoreUpload,
   VersionResponse,
 } from "../../../proto/gen/local.ts";
+import { strictError } from "../../../proto/model/strict.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
@@ -41,7 +42,7 @@ export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService
 
 export function localHandlers(
   node: SwarmNode,
-  { kernelWarning, repositories }: Pick<AgentComponents, "kernelWarning" | "repositories">,
+  { kernelWarning, repositories, strict }: Pick<AgentComponents, "kernelWarning" | "repositories" | "strict">,
   audit: AuditLog,
 ): Handlers<typeof LocalService> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => ({
@@ -75,6 +76,8 @@ export function localHandlers(
     readPast: (request, context) => node.manager().queries.readPast(request, context),
     diffPast: (request, context) => node.manager().queries.diffPast(request, context),
     async *backup({ passphrase }, { signal }) {
+      if (passphrase === "" && strict.has("backup-encryption"))
+        throw strictError("backup-encryption", "this daemon writes only encrypted backups: use --passphrase-file");
       for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },
     async *restoreCluster(requests, { signal }) {

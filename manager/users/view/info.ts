@@ -10,6 +10,7 @@ export const visibleInfo: Mask<InfoResponse> = maskOf<InfoResponse>()(
   [
     ...(["state", "error", "version", "nodeId", "nodeAddr", "advertiseAddr", "clusterId", "isManager"] as const),
     ...(["managers", "managerCount", "nodeCount", "containersRunning", "images", "stateDir", "cgroupVersion"] as const),
+    "strictChecks",
   ],
   {
     description: nodeDescription,

@@ -43,6 +43,8 @@ export interface Loss {
 export interface RecordSink {
   /** A Redis is configured, though it may be unreachable. */
   readonly isSet: boolean;
+  /** This node has the workers' user, with which reads fail. */
+  readonly isWriteOnly?: boolean;
   /** Calls `listener` when the Redis setting changes. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /** Tests a setting before it is stored. Throws FailedPrecondition. */

@@ -11,6 +11,7 @@ import type { TestContext } from "node:test";
 import { DefaultBridge } from "../../../agent/index.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
+import type { Strict } from "../../../proto/model/strict.ts";
 import { spinUntil } from "../../support/spin-until.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { Peer } from "./network-peer.ts";
@@ -93,7 +94,7 @@ export class BridgeLab {
   }
 
   /** Recreates the network object as a restarted daemon would. The caller must start it. */
-  renew(bip?: string, options: { readonly ipForwardNoDrop?: boolean } = {}): void {
+  renew(bip?: string, options: { readonly ipForwardNoDrop?: boolean; readonly strict?: Strict } = {}): void {
     this.clock = new ManualClock();
     this.network = this.#makeNetwork(bip, options);
   }

@@ -33,6 +33,17 @@ test("events survive a restart, and a torn line affects no other", async (t) => 
   assert.deepEqual([actions(bus), bus.hasForgotten], [["start", "die"], false]);
 });
 
+test("the exec-arguments check also applies to events from before it was on", async (t) => {
+  const dir = folder(t);
+  await publish(await open(dir), "exec_create: mysql -pold");
+  const files = new EventFiles({ dir, logger: silentLogger });
+  const strict = await EventBus.open(systemClock, files, new Set(["exec-arguments"]));
+  for (const action of ["exec_start: mysql\n-pnew x", "health_status: healthy"]) await publish(strict, action);
+  const later = ["exec_start: mysql", "health_status: healthy"];
+  assert.deepEqual(actions(strict), ["exec_create: mysql", ...later]);
+  assert.deepEqual(actions(await open(dir)).slice(1), later);
+});
+
 test("event files are limited in size, and dropped events are reported as forgotten", async (t) => {
   const dir = folder(t);
   const first = await open(dir);

@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setRedis } from "../../../../manager/control/redis-setting.ts";
 import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
+import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Cluster, Node } from "../../../../proto/gen/objects.ts";
 import type { SetRedisRequest } from "../../../../proto/gen/redis.ts";
+import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { DAY_MS } from "../../../../proto/model/redis/sink.ts";
 import { normalizeCluster, normalizeNode } from "../../../../proto/model/objects.ts";
 import { memoryStore } from "../../../support/cluster-state.ts";
@@ -38,4 +40,50 @@ test("a failed Redis check changes nothing, omitted settings are kept, and older
   assert.deepEqual(new CredentialSet("0.1.0").changes(store.view()), []);
   assert.ok(Buffer.concat([...store.save()]).includes(value.url));
   assert.ok(!Buffer.concat([...store.save("without secrets")]).includes(value.url));
+});
+
+test("with a workers' URL, only managers get the managers' password", async () => {
+  const store = memoryStore(new ManualClock());
+  const deps = { store, random: seededRandom(1), redis: new MemorySink() };
+  const set = async (request: Partial<SetRedisRequest>): Promise<string> =>
+    (await setRedis(deps, { remove: false, ...request }, new AbortController().signal)).warnings.join("\n");
+  const node = (id: string, role: NodeRole, engineVersion: string) =>
+    normalizeNode(Node.fromPartial({ id, role, description: { hostname: id, engineVersion } }));
+  await store.update((tx) => {
+    tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1" })));
+    tx.nodes.create(node("m1", NodeRole.MANAGER, "0.3.0"));
+    tx.nodes.create(node("w1", NodeRole.WORKER, "0.2.0"));
+  });
+  const [url, workerUrl] = ["redis://m:reads@a", "redis://w:writes@a"];
+  const worker = new CredentialSet("w1");
+  const sent = (to: CredentialSet): string => JSON.stringify(to.changes(store.view()));
+  assert.match(await set({ url }), /^every worker can read all records.*\ncapsules in Redis contain/);
+  assert.match(sent(worker), /reads/);
+
+  await assert.rejects(set({ workerUrl }), /every node at tsswarm 0\.3\.0 or later; w1 runs 0\.2\.0/);
+  await store.update(({ nodes }) =>
+    nodes.update({
+      ...(nodes.get("w1") ?? assert.fail()),
+      description: node("w1", NodeRole.WORKER, "0.3.0").description,
+    }),
+  );
+  await assert.rejects(set({ workerUrl: "redis://w:reads@a" }), /contains the managers' password/);
+  await assert.rejects(set({ workerUrl, url: "redis://a" }), /has no password/);
+  assert.match(await set({ workerUrl }), /^workers have had the managers' Redis password: change it[^\n]*$/);
+  await assert.rejects(set({ url: "redis://m:reads@b" }), /is for redis:..a:6379, not redis:..b:6379: give both/);
+  assert.match(sent(worker), /^(?!.*reads).*writes/);
+  assert.ok(worker.isCurrent(store.view()));
+  assert.match(sent(new CredentialSet("m1")), /reads/);
+  assert.ok(!Buffer.concat([...store.save("without secrets")]).includes("writes"));
+  assert.equal(await set({ url: "redis://m:rotated@a" }), "");
+  assert.doesNotMatch(sent(worker), /rotated/);
+
+  assert.match(await set({ workerUrl: "" }), /^every worker can read/);
+  assert.match(sent(worker), /^(?!.*writes).*rotated/);
+  const leader = { level: 2, version: "0.2.0", addr: "10.0.0.1:2377" };
+  checkLeaderSupports({ name: "setRedis", request: { url } }, leader);
+  assert.throws(
+    () => checkLeaderSupports({ name: "setRedis", request: { url, workerUrl } }, leader),
+    /upgrade it first/,
+  );
 });

@@ -1,0 +1,27 @@
+// The write-only Redis user of workers: what they receive, and the rules for its URL.
+
+import { invalid } from "../../base/errors.ts";
+import type { RedisSetting } from "../../gen/redis.ts";
+import { parseRedisUrl, redisAddress } from "./url.ts";
+
+/** The setting without the managers' URL, if workers have their own. */
+export function workerSetting(setting: RedisSetting): RedisSetting {
+  return setting.workerUrl === undefined ? setting : { ...setting, url: setting.workerUrl };
+}
+
+export function isWriteOnly({ url, workerUrl }: RedisSetting): boolean {
+  return url === workerUrl;
+}
+
+/** Throws InvalidArgument. */
+export function checkWorkerUrl({ address, url, workerUrl }: RedisSetting): void {
+  if (workerUrl === undefined) return;
+  const [managers, workers] = [parseRedisUrl(url), parseRedisUrl(workerUrl)];
+  if (redisAddress(workers) !== address)
+    throw invalid(
+      `the workers' Redis URL is for ${redisAddress(workers)}, not ${address}: give both URLs, or use --redis-worker-url-rm`,
+    );
+  if (managers.password === "") throw invalid("the managers' Redis URL has no password, so workers could use it too");
+  if ([workers.password, workers.sentinel?.password].includes(managers.password))
+    throw invalid("the workers' Redis URL contains the managers' password: create a user with another one");
+}

@@ -1,0 +1,140 @@
+// The strict checks of a node, in a cluster where m1 has none and w1 has all, and the workers' Redis user.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { test } from "node:test";
+import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
+import { labUp } from "../../deploy/lab/up-down.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
+import { startRedisServer } from "./support/redis-server.ts";
+
+const daemonFlags = { w1: ["--strict", "all"] };
+const lab = await openTestLab({ name: "strict", workers: 1, up: (plan) => labUp({ ...plan, daemonFlags }, bound()) });
+const enter = (node: string): string[] => [
+  "nsenter",
+  `--net=/run/netns/${labNodePaths(lab.lab.name, node).netns}`,
+  "--",
+];
+const redis = await startRedisServer({ host: lab.address("m1"), port: 6379 }, enter("m1"));
+const DEMO = "tsswarm/demo:1";
+/** An address of the test's own, inside each node's namespace. */
+const LINK_LOCAL = "169.254.201.9";
+
+async function on(node: string, line: string, ...more: readonly string[]): Promise<string> {
+  const { code, stderr, stdout } = await lab.tsswarm(node, [...line.split(" "), ...more]);
+  assert.equal(code, 0, stderr);
+  return stdout.trim();
+}
+
+async function inRedis(keys: string): Promise<string> {
+  const script =
+    "local all = {} for _, key in ipairs(redis.call('keys', ARGV[1])) do table.insert(all, redis.call('xrange', key, '-', '+')) end return all";
+  return redis.cli("default", "eval", script, "0", `tsswarm:*:${keys}:????-??-??`);
+}
+
+function untilConnected(users: string): Promise<true> {
+  const connected = async (): Promise<string> =>
+    (await redis.cli("default", "client", "list"))
+      .split("\n")
+      .filter((line) => line.includes(` addr=${lab.address("w1")}:`))
+      .map((line) => /user=(\S+)/.exec(line)?.[1])
+      .join();
+  return eventually(
+    async () => (await connected()) === users || undefined,
+    () => `w1 is connected as ${users}`,
+  );
+}
+
+test("info shows the checks", async () => {
+  assert.match(await on("m1", "info"), /^Strict Checks: +none$/m);
+  assert.match(await on("w1", "info"), /^Strict Checks: +backup-encryption, .*pids-limit/m);
+});
+
+test("pids-limit applies to containers without a limit, also after an update", async () => {
+  const limit = (node: string): Promise<string> =>
+    on(node, "exec box sh -c", "cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null; true");
+  for (const node of ["m1", "w1"]) await on(node, `run -d --name box ${DEMO}`);
+  assert.deepEqual([await limit("m1"), await limit("w1")], ["max", "4096"]);
+  await on("w1", "update --pids-limit 9000 box");
+  assert.equal(await limit("w1"), "9000");
+  await on("w1", "update --pids-limit -1 box");
+  assert.equal(await limit("w1"), "4096");
+});
+
+test("exec-arguments keeps arguments out of events, their files and the audit log", async () => {
+  for (const node of ["m1", "w1"]) await on(node, `exec box echo hunter2-${node}`);
+  assert.match(await on("m1", "events --since 5m --until now"), /exec_start: echo hunter2-m1/);
+  assert.match(await on("w1", "events --since 5m --until now"), /exec_start: echo [\da-f]{64}/);
+  const files = async (text: string): Promise<string> =>
+    (await lab.on("m1", ["grep", "-rls", "--include=*.jsonl", "--include=*.log", text, labDir(lab.lab.name)])).stdout;
+  assert.match(await files("hunter2-m1"), /^\S+\/events\/newer-1.jsonl\n$/);
+  assert.equal(await files("hunter2-w1"), "");
+});
+
+test("link-local applies at once to every kind of bridge", async (t) => {
+  const fetch = `timeout 2 wget -qO- http://${LINK_LOCAL}:8099 || echo blocked`;
+  for (const [node, answer] of [
+    ["m1", "reached"],
+    ["w1", "blocked"],
+  ] as const) {
+    await lab.on(node, ["ip", "addr", "add", `${LINK_LOCAL}/32`, "dev", "lo"]);
+    const script = `require("http").createServer((_, r) => r.end("reached")).listen(8099, "${LINK_LOCAL}")`;
+    const server = spawn("nsenter", [...enter(node).slice(1), process.execPath, "-e", script]);
+    t.after(() => server.kill());
+    await eventually(() => lab.http(node, `http://${LINK_LOCAL}:8099`));
+    await on(node, "network create --scope local -o com.docker.network.bridge.name=custom0 custom");
+    if (node === "w1") assert.match((await lab.on(node, ["nft", "list", "ruleset"])).stdout, /from custom0 to 169/);
+    await on(node, "network create --scope local plain");
+    for (const network of ["custom", "plain", "bridge"])
+      assert.equal(await on(node, `run --rm --network ${network} ${DEMO} sh -c`, fetch), answer, network);
+  }
+  await on("m1", `service create --quiet --name web --constraint node.hostname==w1 --publish 8080:80 ${DEMO}`);
+  for (const from of ["m1", "w1"]) await eventually(() => lab.http(from, `http://${lab.address("w1")}:8080`));
+  await eventually(() => lab.http("w1", "http://127.0.0.1:8080"));
+  assert.equal(await on("m1", "exec web.1 sh -c", fetch), "blocked");
+});
+
+test("a worker ships with its own Redis user, and redis-log-tails leaves other drivers' logs out", async () => {
+  const input = `${redis.managerUrl}\n${redis.workerUrl}\n`;
+  const set = await lab.tsswarm("m1", ["swarm", "update", "--redis-url-stdin", "--redis-worker-url-stdin"], { input });
+  assert.match(set.stderr, /^WARNING: capsules in Redis .*\n$/);
+  // The leader has tried the commands that workers must not have.
+  await redis.cli("default", "acl", "log", "reset");
+  await untilConnected("tsswarm-worker");
+  for (const name of ["m1-local", "w1-local", "w1-redis"]) {
+    const [node = "", driver = ""] = name.split("-");
+    const flags = ["--constraint", `node.hostname==${node}`, "--log-driver", driver, "--restart-condition", "none"];
+    await lab.create(name, ...flags, DEMO, "sh", "-c", `echo said-${name}; exit 3`);
+  }
+  const capsules = await eventually(async () => {
+    const all = await inRedis("capsules:task:*");
+    return all.match(/^exit$/gm)?.length === 3 ? all : undefined;
+  });
+  assert.deepEqual(capsules.match(/said-\w+-(local|redis)/g)?.sort(), ["said-m1-local", "said-w1-redis"]);
+  await eventually(async () => (await inRedis("logs:task:*")).includes("said-w1-redis") || undefined);
+  assert.match(await on("m1", "capsule inspect --pretty w1-local.1"), /said-w1-local/, "the node still has the log");
+  assert.match(await on("w1", "info"), /State: +ready\s+Workers: +write only/);
+  assert.equal(await redis.cli("default", "acl", "log"), "");
+});
+
+test("the Redis user follows the role, and backup-encryption rejects a backup without a passphrase", async () => {
+  await on("m1", "node promote w1");
+  await untilConnected("tsswarm");
+  const backup = (node: string, ...flags: string[]) =>
+    lab.tsswarm(node, ["system", "backup", "-o", `${lab.scratch}/${node}${flags.join("")}`, ...flags], {
+      input: "sesame",
+    });
+  await eventually(
+    async () => /strict check "backup-encryption"/.test((await backup("w1", "--unencrypted")).stderr) || undefined,
+  );
+  assert.ok(!existsSync(`${lab.scratch}/w1--unencrypted`));
+  assert.partialDeepStrictEqual(await backup("w1", "--passphrase-file", "-"), { code: 0, stderr: "" });
+  assert.match((await backup("m1")).stderr, /not encrypted, and has the CA's key and any stored registry passwords/);
+  const accepted = await backup("m1", "--unencrypted");
+  assert.match(accepted.stdout, /registry passwords/);
+  assert.doesNotMatch(accepted.stderr, /not encrypted/);
+  await on("m1", "node demote w1");
+  await untilConnected("tsswarm-worker");
+});

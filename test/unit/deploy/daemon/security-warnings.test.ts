@@ -1,0 +1,17 @@
+// What the daemon warns about at startup.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { securityWarnings } from "../../../../deploy/daemon/security-warnings.ts";
+
+const warnings = (line: string): string => securityWarnings(parseDaemonOptions(line.split(" "))).join("\n");
+
+test("one line names the checks that are off", () => {
+  assert.match(warnings("--strict link-local"), /^events store [^\n]* use --strict exec-arguments,pids-limit$/);
+  assert.equal(warnings("--strict all"), "");
+});
+
+test("Docker's TLS listener is said to give root access", () => {
+  assert.match(warnings("--strict all -H tcp://127.0.0.1:2376 --tlsverify"), /--tlscacert signed has root access/);
+});
