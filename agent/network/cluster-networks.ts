@@ -101,7 +101,7 @@ export class ClusterNetworks {
       table: this.#table,
       components: this.#components.all,
     });
-    this.#survey = new NetworkDiagnostics({ worker: bridge.worker, clock, logger, node, lock: this.#turn });
+    this.#survey = new NetworkDiagnostics({ ...options, worker: bridge.worker, node, lock: this.#turn });
     this.#components = new NetworkComponents({ make: options.components, table: () => this.#table, logger });
     this.#file = new TableFile(options);
     this.#withdrawals = new Withdrawals(clock);

@@ -7,6 +7,7 @@ import type { NodeEntry } from "../../../proto/gen/networks.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import type { NetworkComponent, NetworkTable, Tunnel } from "../component.ts";
+import { TUNNEL_DEVICE, type TunnelAccess } from "../tunnel/access.ts";
 import { DataPaths, type NodeAddress } from "./data-path.ts";
 import type { PathMtuMeterOptions } from "./mtu-meter.ts";
 import { type ProbeNodeInfo, Prober } from "./prober.ts";
@@ -31,6 +32,7 @@ export interface NetworkDiagnosticsOptions extends PathMtuMeterOptions {
   readonly node: () => DiagnosedNode;
   /** Held while the node's networks change. */
   readonly lock: Semaphore;
+  readonly tunnel?: TunnelAccess | undefined;
 }
 
 export class NetworkDiagnostics {
@@ -115,8 +117,26 @@ export class NetworkDiagnostics {
       repairs: this.#repairs,
       lastRepairs: [...this.#lastRepairs],
       dataPathPort: self.dataPathPort,
+      ingressEncrypted: overlays.some(({ encrypted, ingress }) => ingress && encrypted),
     };
-    return { ready, tunnel };
+    return { ready, tunnel, wireguard: this.#wireguard(self) };
+  }
+
+  #wireguard(self: NodeEntry): ProbeNodeInfo["wireguard"] {
+    const { clock, tunnel } = this.#options;
+    const address = tunnel?.address();
+    if (tunnel === undefined || address === undefined) return undefined;
+    return {
+      at: { address, device: TUNNEL_DEVICE, path: tunnel.path },
+      mtu: self.tunnel?.mtu ?? 0,
+      peers: async (signal) =>
+        [...(await tunnel.peers(signal))].map(([nodeId, { allowedIps, lastHandshakeAtMs }]) => ({
+          nodeId,
+          handshakeAgeMs:
+            lastHandshakeAtMs === 0 ? undefined : Math.max(0, Math.round(clock.now() - lastHandshakeAtMs)),
+          relayed: allowedIps.length === 0,
+        })),
+    };
   }
 }
 

@@ -1,5 +1,5 @@
-// Probes the path to another node: reachability, both directly and through the tunnel, and the MTU. Every wait has a
-// timeout, and they add up to about three seconds if nothing responds.
+// Probes the path to another node: reachability directly, through VXLAN and through WireGuard, and the MTU. Every wait
+// has a timeout, and they add up to about three seconds if nothing responds.
 
 import { type Socket, connect } from "node:net";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -36,15 +36,31 @@ const ERRNO_MESSAGES: Readonly<Record<string, string>> = {
 
 type Where = Pick<ProbeRequest, "address" | "port">;
 
+interface Encapsulated {
+  readonly asking: ProbeSender;
+  readonly mtu: number;
+}
+
 export async function probePath(
   target: ProbeTarget,
-  over: { readonly direct: ProbeSender; readonly tunnel: ProbeSender | undefined; readonly tunnelMtu: number },
+  over: {
+    readonly direct: ProbeSender;
+    readonly tunnel: ProbeSender | undefined;
+    readonly tunnelMtu: number;
+    readonly wireguard?: Encapsulated | undefined;
+  },
 ): Promise<PathProbe> {
-  const [direct, tunnel] = await Promise.all([
+  const [direct, tunnel, wireguard] = await Promise.all([
     probeDirect(target, over.direct),
     over.tunnel === undefined || target.tunnelAddr === ""
       ? { rttMs: undefined, full: false }
-      : probeTunnel(target, { asking: over.tunnel, mtu: over.tunnelMtu }),
+      : probeTunnel(
+          { address: target.tunnelAddr, port: target.tunnelPort },
+          { asking: over.tunnel, mtu: over.tunnelMtu },
+        ),
+    over.wireguard &&
+      target.wireguard &&
+      probeTunnel({ address: target.wireguard.addr, port: target.wireguard.port }, over.wireguard),
   ]);
   return {
     number: target.number,
@@ -52,6 +68,7 @@ export async function probePath(
     tunnelRttUs: microseconds(tunnel.rttMs),
     mtu: direct.mtu,
     tunnelFull: tunnel.full,
+    ...(wireguard?.rttMs !== undefined && { wireguardFull: wireguard.full }),
     error: direct.refused === undefined ? "" : sendErrorText(direct.refused),
   };
 }
@@ -68,10 +85,9 @@ async function probeDirect(
 }
 
 async function probeTunnel(
-  { tunnelAddr, tunnelPort }: ProbeTarget,
-  { asking, mtu }: { readonly asking: ProbeSender; readonly mtu: number },
+  where: Where,
+  { asking, mtu }: Encapsulated,
 ): Promise<{ readonly rttMs: number | undefined; readonly full: boolean }> {
-  const where = { address: tunnelAddr, port: tunnelPort };
   const small = await sendSmall(asking, where);
   if (small.kind !== "answered") return { rttMs: undefined, full: false };
   return { rttMs: small.ms, full: await passes(asking, where, { rttMs: small.ms, bytes: mtu }) };

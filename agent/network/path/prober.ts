@@ -1,11 +1,19 @@
-// This node's side of a `network doctor` run. It opens sockets on the data path and in the tunnel, replies to other
-// nodes, probes the targets that the manager names, and reports the results and whose probes it received.
+// This node's side of a `network doctor` run. It opens sockets on the data path, in the ingress network and inside
+// WireGuard, replies to other nodes, probes the targets that the manager names, and reports the results and whose
+// probes it received.
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
-import type { ProbeOpen, ProbeReady, ProbeResult, ProbeTargets, StreamFrame } from "../../../proto/gen/streams.ts";
+import type {
+  ProbeOpen,
+  ProbeReady,
+  ProbeResult,
+  ProbeTargets,
+  ProbedPeer,
+  StreamFrame,
+} from "../../../proto/gen/streams.ts";
 import type { Tunnel } from "../component.ts";
 import { TOKEN_BYTES } from "./probe-packet.ts";
 import { probeHost, probePath } from "./probe-path.ts";
@@ -22,6 +30,20 @@ export interface ProberOptions {
 export interface ProbeNodeInfo {
   readonly ready: Omit<ProbeReady, "port" | "tunnelPort">;
   readonly tunnel: Tunnel | undefined;
+  /** Absent unless the WireGuard tunnel is up. */
+  readonly wireguard?:
+    | {
+        readonly at: SocketLocation;
+        readonly mtu: number;
+        readonly peers: (signal: AbortSignal) => Promise<readonly ProbedPeer[]>;
+      }
+    | undefined;
+}
+
+interface SocketLocation {
+  readonly address: string;
+  readonly device?: string;
+  readonly path?: string;
 }
 
 /** Concurrent runs. Further ones are rejected. */
@@ -43,6 +65,7 @@ interface Run {
   readonly info: ProbeNodeInfo;
   readonly direct: Ends;
   readonly tunnel: Ends | undefined;
+  readonly wireguard: Ends | undefined;
 }
 
 export class Prober {
@@ -70,7 +93,7 @@ export class Prober {
     const opened: ProbeSocket[] = [];
     try {
       const info = await this.#options.info(signal);
-      const { tunnel } = info;
+      const { tunnel, wireguard } = info;
       const run: Run = {
         info,
         direct: await this.#ends(
@@ -79,6 +102,7 @@ export class Prober {
           opened,
         ),
         tunnel: tunnel === undefined ? undefined : await this.#ends(open, tunnel, opened),
+        wireguard: wireguard === undefined ? undefined : await this.#ends(open, wireguard.at, opened),
       };
       yield* this.#serve(run, input, signal);
     } finally {
@@ -93,7 +117,8 @@ export class Prober {
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const { info, direct, tunnel } = run;
-    const value = { ...info.ready, port: direct.port, tunnelPort: tunnel?.port ?? 0 };
+    const wireguard = run.wireguard && { addr: info.wireguard?.at.address ?? "", port: run.wireguard.port };
+    const value = { ...info.ready, port: direct.port, tunnelPort: tunnel?.port ?? 0, wireguard };
     yield { frame: { $case: "probeReady", value } };
     for await (const { frame } of input) {
       if (frame?.$case === "probeClock")
@@ -112,7 +137,8 @@ export class Prober {
       direct: heard[0].has(number),
       tunnel: heard[1].has(number),
     }));
-    yield { frame: { $case: "probeHeard", value: { nodes } } };
+    const peers = (await info.wireguard?.peers(signal)) ?? [];
+    yield { frame: { $case: "probeHeard", value: { nodes, peers } } };
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
@@ -122,6 +148,7 @@ export class Prober {
       direct: run.direct.asking,
       tunnel: run.tunnel?.asking,
       tunnelMtu: run.info.ready.tunnelMtu,
+      wireguard: run.wireguard && { asking: run.wireguard.asking, mtu: run.info.wireguard?.mtu ?? 0 },
     };
     const jobs = [
       ...requested.hosts.slice(0, TARGETS_MAX).map((addr) => async (): Promise<ProbeResult> => {
@@ -153,11 +180,7 @@ export class Prober {
   /**
    * Probes and replies use separate sockets, because a stateful firewall would mistake an incoming probe for a reply.
    */
-  async #ends(
-    open: ProbeOpen,
-    at: { readonly address: string; readonly device?: string; readonly path?: string },
-    opened: ProbeSocket[],
-  ): Promise<Ends> {
+  async #ends(open: ProbeOpen, at: SocketLocation, opened: ProbeSocket[]): Promise<Ends> {
     const { clock, worker } = this.#options;
     const { number, token } = open;
     const one = async (): Promise<readonly [ProbeSocket, number]> => {

@@ -1,4 +1,4 @@
-// The checks of `tsswarm doctor` for the cluster's ports, all of which Docker Swarm uses too. A conflict is a warning,
+// The checks of `tsswarm doctor` for the cluster's ports, most of which Docker Swarm uses too. A conflict is a warning,
 // because flags can move each port.
 
 import { readFileSync } from "node:fs";
@@ -17,7 +17,7 @@ export interface PortsHost {
 }
 
 export function checkPorts(host: PortsHost): readonly KernelCheck[] {
-  return [clusterPort(host), imagePort(host), dataPathPort(host)];
+  return [clusterPort(host), imagePort(host), dataPathPort(host), ...tunnelPort(host)];
 }
 
 /** Returns the port of the listen address that the node stored when it joined its cluster. */
@@ -72,6 +72,15 @@ function dataPathPort(host: PortsHost): KernelCheck {
     `${usage(`${port}/udp`, holder)}, so overlay networks cannot use it; ` +
       `stop that process, or create the cluster with "tsswarm swarm init --data-path-port ${port + 1}"`,
   );
+}
+
+/** Most clusters do not use the port, so only a conflict is listed. The kernel's WireGuard socket has no process. */
+function tunnelPort(host: PortsHost): readonly KernelCheck[] {
+  const port = DEFAULTS.tunnelPort;
+  const holder = holderOf(host, "udp", port) ?? "";
+  if (["", "wireguard-go", "wireguard"].includes(holder)) return [];
+  const fix = `stop that process, or choose another port with "tsswarm swarm update --tunnel-port"`;
+  return [conflict("tunnel port", `${usage(`${port}/udp`, holder)}, so encrypted networks cannot use it; ${fix}`)];
 }
 
 function holderOf({ holders }: PortsHost, protocol: PortHolder["protocol"], port: number): string | undefined {

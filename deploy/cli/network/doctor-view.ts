@@ -15,7 +15,7 @@ export function problemsOf({ findings }: NetworkDoctorResponse): readonly Doctor
 }
 
 export function doctorText(found: NetworkDoctorResponse, options: { readonly verbose: boolean }): string {
-  const { findings, nodes, paths } = found;
+  const { findings, nodes } = found;
   const problems = problemsOf(found);
   const notes = findings.filter((each) => !problems.includes(each));
   return [
@@ -23,7 +23,7 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
       ["NODE", "ADDRESS", "TO OTHERS", "FROM OTHERS", "PATH MTU", "LATENCY", "CLOCK", "MENDED"],
       ...nodes.map(nodeLine),
     ]),
-    ...(options.verbose ? ["\n", table([PATH_HEADINGS, ...paths.map((path) => pathLine(path, nodes))])] : []),
+    ...(options.verbose ? ["\n", pathTable(found)] : []),
     "\n",
     found.networkMtu === 0 ? "" : `${requirementsText(found)}\n`,
     `${verdictText(found)}\n`,
@@ -41,11 +41,28 @@ export function verdictText(found: NetworkDoctorResponse): string {
   return `${verdict}: ${what}.`;
 }
 
-export function requirementsText({ dataPathPort, networkMtu, pathMtuNeeded }: NetworkDoctorResponse): string {
-  return `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; VXLAN uses UDP port ${dataPathPort}.`;
+export function requirementsText(found: NetworkDoctorResponse): string {
+  const { dataPathPort, ingressEncrypted = false, networkMtu, pathMtuNeeded, wireguardPort } = found;
+  const ports = [
+    ...(ingressEncrypted ? [] : [`VXLAN uses UDP port ${dataPathPort}`]),
+    ...(wireguardPort === undefined ? [] : [`WireGuard uses UDP port ${wireguardPort}`]),
+  ];
+  return `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; ${ports.join(", and ")}.`;
 }
 
 const PATH_HEADINGS = ["FROM", "TO", "VXLAN", "OTHER UDP", "PATH MTU", "LATENCY", "THROUGH VXLAN"];
+
+function pathTable({ nodes, paths, wireguardPort }: NetworkDoctorResponse): string {
+  if (wireguardPort === undefined) return table([PATH_HEADINGS, ...paths.map((path) => pathLine(path, nodes))]);
+  const rows = paths.map((path) => [...pathLine(path, nodes), ...wireguardCells(path)]);
+  return table([[...PATH_HEADINGS, "WIREGUARD", "HANDSHAKE"], ...rows]);
+}
+
+function wireguardCells({ handshakeAgeMs, relayed = false, wireguard }: DoctorPath): readonly string[] {
+  if (wireguard === undefined) return ["-", "-"];
+  const handshake = handshakeAgeMs === undefined ? "none" : `${Math.round(handshakeAgeMs / 1_000)}s ago`;
+  return [wireguard && relayed ? "relayed" : passes(wireguard), handshake];
+}
 
 function nodeLine(node: DoctorNode): readonly string[] {
   const isSilent = node.silence !== "" && node.addr === "";
@@ -101,6 +118,7 @@ export function doctorJson(found: NetworkDoctorResponse): Json {
     NetworkMTU: found.networkMtu,
     PathMTUNeeded: found.pathMtuNeeded,
     DataPathPort: found.dataPathPort,
+    ...(found.wireguardPort !== undefined && { TunnelPort: found.wireguardPort }),
     Findings: found.findings.map(({ severity, kind, nodeIds, text }) => ({
       Severity: severity === DoctorFinding_Severity.PROBLEM ? "problem" : "note",
       Kind: kind,
@@ -125,6 +143,11 @@ export function doctorJson(found: NetworkDoctorResponse): Json {
       PathMTU: path.mtu,
       LatencyUs: path.rttUs ?? null,
       VXLANLatencyUs: path.tunnelRttUs ?? null,
+      ...(path.wireguard !== undefined && {
+        WireGuard: path.wireguard,
+        HandshakeAgeMs: path.handshakeAgeMs ?? null,
+        Relayed: path.relayed === true,
+      }),
     })),
   };
 }

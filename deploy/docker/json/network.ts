@@ -33,6 +33,7 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
     ...networkMetadataJson(network),
     Containers: Object.fromEntries(details.tasks.map((task) => [task.id, containerJson(task)])),
     Use: details.use.map(({ subnet, total, used }) => ({ Subnet: subnet, Addresses: total, InUse: used })),
+    ...(details.encrypted !== undefined && { Encrypted: details.encrypted }),
     ...(options.verbose ? { Services: networkServicesJson(details, portJson) } : {}),
   };
 }

@@ -7,9 +7,10 @@ import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { DoctorFinding_Severity, type DoctorNode, type NetworkDoctorResponse } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../../proto/gen/streams.ts";
+import type { HeardNode, HostProbe, PathProbe, ProbeReady, ProbedPeer } from "../../../proto/gen/streams.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { isBehindNat } from "../../../proto/model/network/nat.ts";
 import { DOCTOR_PATHS_MAX } from "../../../proto/model/network/path-check.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -27,10 +28,11 @@ import {
 } from "./measurements.ts";
 import type { TaskStreams } from "../streams/exec.ts";
 import { type ImageServers, imageServersToProbe } from "../images/servers.ts";
+import { type TunnelDeps, tunnelStatus } from "../networks/tunnel.ts";
 import type { MemberInfo } from "../nodes/members.ts";
 import { compareText } from "../text.ts";
 
-export interface DoctorDeps {
+export interface DoctorDeps extends TunnelDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
@@ -55,6 +57,7 @@ interface NodeProgress extends MeasuredNode {
   silence: string;
   clockAheadMs?: number;
   heard?: ReadonlyMap<number, HeardNode>;
+  peers?: ReadonlyMap<string, ProbedPeer>;
   readonly probes: Map<number, PathProbe>;
   readonly hosts: HostProbe[];
   link?: DoctorLink;
@@ -98,12 +101,15 @@ export class NetworkDoctor {
     const members = new Map(this.#deps.members().map(({ nodeId, addr }) => [nodeId, addr]));
     const { imageGates } = this.#deps;
     const gateProblems = imageGates?.problems();
+    const status = tunnelStatus(store.view(), this.#deps);
+    const tunnels = new Map(status.inUse ? status.nodes.map((each) => [each.nodeId, each]) : []);
     const sheets = nodes.map((node, at) =>
       initialProgress(node, {
         number: at + 1,
         host: members.get(node.id),
         gate: imageGates?.addressOf(node),
         gateProblem: gateProblems?.get(node.id),
+        tunnel: tunnels.get(node.id),
       }),
     );
     const present = (): readonly NodeProgress[] => sheets.filter(({ silence }) => silence === "");
@@ -129,15 +135,22 @@ export class NetworkDoctor {
         sheet.ready = await link.ready();
         sheet.clockAheadMs = await link.clockAheadMs();
       });
-      const silent = sheets.filter(({ silence }) => silence !== "").slice(0, UNRESPONSIVE_PROBED_MAX);
+      // A router would answer for a host behind NAT.
+      const silent = sheets
+        .filter((sheet) => sheet.silence !== "" && sheet.isBehindNat !== true)
+        .slice(0, UNRESPONSIVE_PROBED_MAX);
       const hosts = [...new Set([...members.values(), ...silent.map(({ host }) => host)])];
       const plan = new Map(planPaths(sheets));
       await step((sheet, link) => {
-        const requested = [...hosts, ...imageServersToProbe(present(), sheet)];
+        // Transfers across NAT use the tunnel.
+        const servers = present().filter(({ tunnel }) => tunnel?.entry?.behindNat !== true);
+        const requested = [...hosts, ...(servers.includes(sheet) ? imageServersToProbe(servers, sheet) : [])];
         return probeFrom(sheet, link, { sheets, hosts: requested, peers: plan.get(sheet) ?? [] });
       });
       await step(async (sheet, link) => {
-        sheet.heard = new Map((await link.heard()).map((each) => [each.number, each]));
+        const heard = await link.heard();
+        sheet.heard = new Map(heard.nodes.map((each) => [each.number, each]));
+        sheet.peers = new Map(heard.peers.map((each) => [each.nodeId, each]));
       });
     } finally {
       for (const { link } of sheets) link?.close();
@@ -150,11 +163,15 @@ export class NetworkDoctor {
     const leaderName = nodes.find(({ id }) => id === leaderId)?.name ?? "this manager";
     const paths = pathsOf(nodes);
     const isWrong = (path: MeasuredPath): boolean =>
-      !path.direct || path.tunnel === false || path.tunnelFull === false || path.mtu < neededMtu(nodes, path.to);
+      !path.direct ||
+      path.tunnel === false ||
+      path.wireguard === false ||
+      path.tunnelFull === false ||
+      path.mtu < neededMtu(nodes, path.to);
     const reported = paths.length <= DOCTOR_PATHS_MAX ? paths : paths.filter(isWrong).slice(0, DOCTOR_PATHS_MAX);
     return {
       nodes: nodes.map((node) => doctorNode(node, paths)),
-      paths: reported.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs }) => ({
+      paths: reported.map(({ from, to, direct, tunnel, mtu, rttUs, tunnelRttUs, wireguard, peer }) => ({
         fromId: from.id,
         toId: to.id,
         direct,
@@ -162,12 +179,15 @@ export class NetworkDoctor {
         mtu,
         rttUs,
         tunnelRttUs,
+        ...(wireguard !== undefined && { wireguard, handshakeAgeMs: peer?.handshakeAgeMs, relayed: peer?.relayed }),
       })),
       findings: findingsOf(nodes, { leaderName }),
       networkMtu: networkMtu(nodes),
       pathMtuNeeded: Math.max(0, ...nodes.map((node) => neededMtu(nodes, node))),
       dataPathPort: dataPathPort(nodes),
       pathsTried: paths.length,
+      wireguardPort: nodes.find(({ tunnel }) => tunnel?.entry !== undefined)?.tunnel?.entry?.port,
+      ingressEncrypted: nodes.some(({ ready }) => ready?.ingressEncrypted === true),
     };
   }
 }
@@ -175,7 +195,7 @@ export class NetworkDoctor {
 /** `host` is the node's manager address, if it has one. */
 function initialProgress(
   node: NormalizedNode,
-  as: Pick<MeasuredNode, "number" | "gate" | "gateProblem"> & { readonly host: string | undefined },
+  as: Pick<MeasuredNode, "number" | "gate" | "gateProblem" | "tunnel"> & { readonly host: string | undefined },
 ): NodeProgress {
   const { addr } = node.status;
   const isDown = node.status.state === NodeStatus_State.DOWN;
@@ -188,6 +208,8 @@ function initialProgress(
     host: as.host ?? `${addr.includes(":") ? `[${addr}]` : addr}:${DEFAULTS.clusterPort}`,
     gate: as.gate,
     gateProblem: as.gateProblem,
+    isBehindNat: isBehindNat(node),
+    tunnel: as.tunnel,
     probes: new Map(),
     hosts: [],
   };
@@ -209,6 +231,7 @@ function probeFrom(
     port: to.ready?.port ?? 0,
     tunnelAddr: to.ready?.tunnelAddr ?? "",
     tunnelPort: to.ready?.tunnelPort ?? 0,
+    wireguard: to.ready?.wireguard,
     bytes: probeMtu(sheets, { from: sheet, to }),
   }));
   const rounds = Math.ceil((targets.length + hosts.length) / PROBE_CONCURRENCY) + 1;
@@ -225,7 +248,7 @@ function probeFrom(
 function doctorNode(node: MeasuredNode, paths: readonly MeasuredPath[]): DoctorNode {
   const from = paths.filter((path) => path.from === node);
   const to = paths.filter((path) => path.to === node);
-  const isOpen = ({ direct, tunnel }: MeasuredPath): boolean => tunnel ?? direct;
+  const isOpen = ({ direct, tunnel, wireguard }: MeasuredPath): boolean => (tunnel ?? direct) && wireguard !== false;
   const mtus = from.map(({ mtu }) => mtu).filter((mtu) => mtu > 0);
   const rtts = from.flatMap(({ rttUs, tunnelRttUs }) => rttUs ?? tunnelRttUs ?? []).sort((a, b) => a - b);
   return {

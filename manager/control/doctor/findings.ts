@@ -1,15 +1,24 @@
 // Turns the measurements of `network doctor` into findings, each a message with a suggested fix. Pure.
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../../proto/gen/control.ts";
-import { type MeasuredNode, type MeasuredPath, neededMtu, networkMtu, pathsOf, encapsulation } from "./measurements.ts";
+import { finding, listed } from "./finding.ts";
+import {
+  type MeasuredNode,
+  type MeasuredPath,
+  neededMtu,
+  networkMtu,
+  pathsOf,
+  encapsulation,
+  crossesNat,
+  isEncrypted,
+} from "./measurements.ts";
 import { nameWithAddress, groupPaths } from "./path-groups.ts";
+import { wireguardFindings } from "./wireguard.ts";
 import { unreachableImageServers } from "../images/servers.ts";
 
 const { NOTE, PROBLEM } = DoctorFinding_Severity;
 /** A larger clock offset makes timestamps from different nodes misleading. */
 const CLOCK_OFF_MS_MAX = 500;
-/** Maximum nodes listed by name in a message. */
-const LISTED_MAX = 8;
 const PORT_DEFAULT = 4_789;
 
 /** Returns problems first, then notes. Clocks are compared with that of `leaderName`. */
@@ -20,7 +29,9 @@ export function findingsOf(
   const paths = pathsOf(nodes);
   const found = [
     ...unresponsiveNodes(nodes),
-    ...brokenPaths(paths),
+    ...brokenPaths(paths.filter((path) => !isEncrypted(path) && !crossesNat(path))),
+    ...detachedNodes(paths),
+    ...wireguardFindings(nodes, paths),
     ...lowMtuPaths(nodes, paths),
     ...managerPorts(nodes),
     ...unreachableImageServers(nodes),
@@ -38,15 +49,6 @@ export function findingsOf(
 
 export function dataPathPort(nodes: readonly MeasuredNode[]): number {
   return nodes.find(({ ready }) => ready !== undefined)?.ready?.dataPathPort ?? PORT_DEFAULT;
-}
-
-function finding(
-  kind: string,
-  nodes: readonly MeasuredNode[],
-  text: string,
-  severity: DoctorFinding_Severity = PROBLEM,
-): DoctorFinding {
-  return { severity, kind, nodeIds: nodes.map(({ id }) => id), text };
 }
 
 function unresponsiveNodes(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
@@ -70,13 +72,13 @@ function signsOfLife({ host }: MeasuredNode, nodes: readonly MeasuredNode[]): st
   return `Its host responds to ${listed(heard)} (TCP to ${host}): check its daemon and its route to the managers.`;
 }
 
+/** For the paths that need the VXLAN port. */
 function brokenPaths(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
   const port = dataPathPort(paths.map(({ from }) => from));
   const tried = paths.filter(({ tunnel }) => tunnel !== undefined);
   const nothing = paths.filter(({ direct, tunnel }) => !direct && tunnel !== true);
   const noTunnel = tried.filter(({ direct, tunnel }) => direct && tunnel === false);
   const onlyTunnel = tried.filter(({ direct, tunnel }) => !direct && tunnel === true);
-  const withoutTunnel = paths.filter(({ tunnel }) => tunnel === undefined);
   return [
     ...groupPaths(nothing, paths).map((group) => {
       const rejection = group.paths.find(({ error }) => error !== "")?.error;
@@ -102,16 +104,20 @@ function brokenPaths(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
         NOTE,
       ),
     ),
-    ...[...new Set(withoutTunnel.flatMap(({ from, to }) => [from, to]))]
-      .filter(({ ready }) => ready?.tunnelAddr === "")
-      .map((node) =>
-        finding(
-          "tunnel",
-          [node],
-          `node ${nameWithAddress(node)} is not attached to the ingress network yet, so VXLAN to and from it was not tested. Check its daemon's log.`,
-        ),
-      ),
   ];
+}
+
+function detachedNodes(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
+  const withoutTunnel = paths.filter(({ tunnel }) => tunnel === undefined);
+  return [...new Set(withoutTunnel.flatMap(({ from, to }) => [from, to]))]
+    .filter(({ ready }) => ready?.tunnelAddr === "")
+    .map((node) =>
+      finding(
+        "tunnel",
+        [node],
+        `node ${nameWithAddress(node)} is not attached to the ingress network yet, so VXLAN to and from it was not tested. Check its daemon's log.`,
+      ),
+    );
 }
 
 function lowMtuPaths(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
@@ -121,7 +127,8 @@ function lowMtuPaths(nodes: readonly MeasuredNode[], paths: readonly MeasuredPat
   const brokenUp = paths.filter((path) => isSmall(path) && path.tunnelFull === true);
   const why = (of: readonly MeasuredPath[]): string => {
     const more = Math.max(...of.map(({ to }) => encapsulation(to)));
-    return `overlay packets on that path are up to ${mtu + more} bytes (the network MTU is ${mtu}, and VXLAN adds ${more})`;
+    const adds = of.some(isEncrypted) ? "VXLAN and WireGuard add" : "VXLAN adds";
+    return `overlay packets on that path are up to ${mtu + more} bytes (the network MTU is ${mtu}, and ${adds} ${more})`;
   };
   return [
     ...groupPaths(lost, paths).map((group) => {
@@ -237,10 +244,4 @@ function repairs(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
         NOTE,
       );
     });
-}
-
-function listed(nodes: readonly MeasuredNode[]): string {
-  const names = nodes.slice(0, nodes.length > LISTED_MAX ? LISTED_MAX - 1 : LISTED_MAX).map(({ name }) => name);
-  const last = nodes.length > LISTED_MAX ? `${nodes.length - names.length} others` : (names.pop() ?? "");
-  return names.length === 0 ? last : `${names.join(", ")} and ${last}`;
 }

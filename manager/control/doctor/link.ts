@@ -5,7 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type {
-  HeardNode,
+  ProbeHeard,
   ProbeOpen,
   ProbeReady,
   ProbeResult,
@@ -76,10 +76,10 @@ export class DoctorLink {
     });
   }
 
-  heard(): Promise<readonly HeardNode[]> {
+  heard(): Promise<ProbeHeard> {
     return this.#within(HEARD_MS_MAX, async (soon) => {
       await this.#send({ $case: "probeFinish", value: {} }, soon);
-      return (await this.#next("probeHeard", soon)).nodes;
+      return this.#next("probeHeard", soon);
     });
   }
 

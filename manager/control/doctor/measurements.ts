@@ -1,8 +1,10 @@
 // The measurements of a `network doctor` run, and the state of each path derived from both ends. A path works if the
 // receiver saw the probe, even without a reply, so each direction is judged separately. Pure.
 
-import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../../proto/gen/streams.ts";
+import type { HeardNode, HostProbe, PathProbe, ProbeReady, ProbedPeer } from "../../../proto/gen/streams.ts";
+import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
+import { tunnelOverhead } from "../../../proto/model/network/encryption.ts";
 
 export interface MeasuredNode {
   readonly id: string;
@@ -26,6 +28,11 @@ export interface MeasuredNode {
   readonly gateProblem?: string | undefined;
   /** The nodes it received probes from, keyed by number. Undefined if it did not report them. */
   readonly heard?: ReadonlyMap<number, HeardNode> | undefined;
+  readonly isBehindNat?: boolean;
+  /** Its end of the WireGuard tunnel. Absent while no network is encrypted. */
+  readonly tunnel?: NodeTunnel | undefined;
+  /** Keyed by node ID. */
+  readonly peers?: ReadonlyMap<string, ProbedPeer>;
 }
 
 /** One direction between two nodes. */
@@ -33,10 +40,14 @@ export interface MeasuredPath {
   readonly from: MeasuredNode;
   readonly to: MeasuredNode;
   readonly direct: boolean;
-  /** Undefined if either node has no tunnel endpoint. */
+  /** Through VXLAN, on the ingress network. Undefined if either node is not attached to it. */
   readonly tunnel: boolean | undefined;
   /** Whether packets of the full network MTU get through the tunnel. Undefined if unknown. */
   readonly tunnelFull: boolean | undefined;
+  /** The same for WireGuard, which works in both directions or in neither. */
+  readonly wireguard: boolean | undefined;
+  readonly wireguardFull: boolean | undefined;
+  readonly peer: ProbedPeer | undefined;
   /** Size in bytes of the largest packet that arrives unfragmented, or 0 if unknown. */
   readonly mtu: number;
   readonly rttUs: number | undefined;
@@ -79,9 +90,14 @@ export function pathsOf(nodes: readonly MeasuredNode[]): readonly MeasuredPath[]
 function pathOf(from: MeasuredNode, to: MeasuredNode): MeasuredPath | undefined {
   const probe = from.probes.get(to.number);
   const heard = to.heard?.get(from.number);
-  const wasHeard = heard !== undefined || probe?.rttUs !== undefined || probe?.tunnelRttUs !== undefined;
+  const wasHeard =
+    heard !== undefined ||
+    probe?.rttUs !== undefined ||
+    probe?.tunnelRttUs !== undefined ||
+    probe?.wireguardFull !== undefined;
   if (!wasHeard && (probe === undefined || to.heard === undefined)) return undefined;
   const hasTunnel = from.ready?.tunnelAddr !== "" && to.ready?.tunnelAddr !== "";
+  const hasWireguard = probe !== undefined && from.ready?.wireguard !== undefined && to.ready?.wireguard !== undefined;
   const tunnelAnswers = probe?.tunnelRttUs !== undefined;
   return {
     from,
@@ -89,11 +105,23 @@ function pathOf(from: MeasuredNode, to: MeasuredNode): MeasuredPath | undefined 
     direct: heard?.direct === true || probe?.rttUs !== undefined,
     tunnel: hasTunnel ? heard?.tunnel === true || tunnelAnswers : undefined,
     tunnelFull: tunnelAnswers ? probe.tunnelFull : undefined,
+    wireguard: hasWireguard ? probe.wireguardFull !== undefined : undefined,
+    wireguardFull: probe?.wireguardFull,
+    peer: from.peers?.get(to.id),
     mtu: probe?.mtu ?? 0,
     rttUs: probe?.rttUs,
     tunnelRttUs: probe?.tunnelRttUs,
     error: probe?.error ?? "",
   };
+}
+
+/** Whether all networks use WireGuard on the path. */
+export function isEncrypted({ from }: MeasuredPath): boolean {
+  return from.ready?.ingressEncrypted === true;
+}
+
+export function crossesNat({ from, to }: MeasuredPath): boolean {
+  return from.isBehindNat === true || to.isBehindNat === true;
 }
 
 /** The largest network MTU on any node, or 0 if there is none. */
@@ -108,7 +136,8 @@ export function neededMtu(nodes: readonly MeasuredNode[], to: MeasuredNode): num
 }
 
 export function encapsulation({ ready }: MeasuredNode): number {
-  return vxlanOverhead(ready?.addr ?? "");
+  const addr = ready?.addr ?? "";
+  return ready?.ingressEncrypted === true ? vxlanOverhead("") + tunnelOverhead(addr) : vxlanOverhead(addr);
 }
 
 /** The largest packet size worth probing. */

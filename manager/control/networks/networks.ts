@@ -16,6 +16,7 @@ import { Network } from "../../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { type NormalizedNetwork, normalizeNetwork } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE } from "../../../proto/model/task/networks.ts";
 import { allocateSubnets, poolsOf } from "../../addresses/subnets.ts";
@@ -94,6 +95,7 @@ export function getNetwork(view: ReadTx, ref: string): NetworkDetails {
     tasksOmitted: Math.max(0, tasks.length - TASKS_MAX),
     use: usageOf(view, network),
     warnings: usageWarnings(view, network),
+    encrypted: isEncrypted(network.spec, view.clusters.all()[0]?.spec),
   };
 }
 

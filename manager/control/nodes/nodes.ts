@@ -82,7 +82,11 @@ export function getNode(deps: ReadDeps, ref: string): Node {
 
 function healthOf({ members, pathReports, store }: ReadDeps): PathHealth {
   const reports = pathReports?.() ?? new Map<string, PathReport>();
-  return pathHealth(store.view().nodes, { reports, leaderId: members().find(({ isLeader }) => isLeader)?.nodeId });
+  return pathHealth(store.view().nodes, {
+    reports,
+    cluster: store.view().clusters.all()[0]?.spec,
+    leaderId: members().find(({ isLeader }) => isLeader)?.nodeId,
+  });
 }
 
 function withHealth(node: NormalizedNode, { cutOff }: PathHealth): NormalizedNode {

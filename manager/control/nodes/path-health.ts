@@ -4,6 +4,8 @@
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { ClusterSpec } from "../../../proto/gen/specs.ts";
+import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
@@ -16,13 +18,25 @@ export interface PathHealth {
 type Pair = readonly [NormalizedNode, NormalizedNode];
 
 const NAMES_MAX = 5;
-const ADVICE = 'allow the data path port (4789/udp by default) between the nodes, and run "tsswarm network doctor"';
 
 /** `reports` is keyed by node ID. Nodes without one, such as those of older releases, are left out on both ends. */
 export function pathHealth(
   nodes: { get(id: string): NormalizedNode | undefined },
-  { reports, leaderId }: { readonly reports: ReadonlyMap<string, PathReport>; readonly leaderId: string | undefined },
+  {
+    reports,
+    leaderId,
+    cluster,
+  }: {
+    readonly cluster?: ClusterSpec | undefined;
+    readonly reports: ReadonlyMap<string, PathReport>;
+    readonly leaderId: string | undefined;
+  },
 ): PathHealth {
+  const port =
+    cluster?.encryptDataPath === true
+      ? `tunnel port (${tunnelPortOf(cluster)}/udp)`
+      : "data path port (4789/udp by default)";
+  const advice = `allow the ${port} between the nodes, and run "tsswarm network doctor"`;
   const ready = (id: string): NormalizedNode | undefined => {
     const node = nodes.get(id);
     return node?.status.state === NodeStatus_State.READY ? node : undefined;
@@ -47,14 +61,14 @@ export function pathHealth(
     const peers = paths.map(([, to]) => to);
     // If no path works, nothing shows which end is at fault. As with heartbeats, the leader is taken to be healthy.
     if (connected.has(node.id) || (node.id === leaderId && !peers.some(({ id }) => connected.has(id)))) continue;
-    cutOff.set(node.id, `no overlay traffic gets through to or from ${listed(peers.map(nodeName))}: ${ADVICE}`);
+    cutOff.set(node.id, `no overlay traffic gets through to or from ${listed(peers.map(nodeName))}: ${advice}`);
     names.push(nodeName(node));
   }
   const others = pairs.filter((pair) => !pair.some(({ id }) => cutOff.has(id)));
   const between = others.map((pair) => pair.map(nodeName).join(" and "));
   const warnings = [
-    ...(names.length === 0 ? [] : [`no overlay traffic gets through to or from ${listed(names)}: ${ADVICE}`]),
-    ...(between.length === 0 ? [] : [`no overlay traffic gets through between ${listed(between)}: ${ADVICE}`]),
+    ...(names.length === 0 ? [] : [`no overlay traffic gets through to or from ${listed(names)}: ${advice}`]),
+    ...(between.length === 0 ? [] : [`no overlay traffic gets through between ${listed(between)}: ${advice}`]),
   ];
   return { cutOff, warnings };
 }

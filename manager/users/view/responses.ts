@@ -63,7 +63,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listBackupStates: listedBackupStates,
   listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
   getNetwork: (reader) =>
-    maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings"], {
+    maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings", "encrypted"], {
       network,
       services: each(visible("service", reader)),
       tasks: each(maskOf<Control.NetworkTask>()(["id", "name", "serviceId", "nodeId", "addresses"], {})),

@@ -58,6 +58,7 @@ export function localNetworkWarnings({ ipam, ipamOptions, ipv6, options }: Netwo
     ...Object.entries(options)
       .filter(([key, value]) => key.startsWith(GATEWAY_MODE_OPTION) && value !== "nat")
       .map(([key, value]) => `option ${key}=${value} has no effect: the gateway mode is "nat"`),
+    ...(ENCRYPTED_OPTION in options ? ["option encrypted has no effect: a local network stays on this host"] : []),
     ...ipam
       .filter(({ subnet }) => !ipv6 && subnet.includes(":"))
       .map(({ subnet }) => `subnet ${subnet} is not used: IPv6 is not enabled on the network (--ipv6)`),

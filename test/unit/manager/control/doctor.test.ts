@@ -10,6 +10,7 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { type HeardNode, PathProbe, ProbeReady, type StreamFrame } from "../../../../proto/gen/streams.ts";
+import { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
 import { addNode, memoryStore } from "../../../support/cluster-state.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
 
@@ -100,6 +101,66 @@ function both(a: string, b: string): readonly Cut[] {
     { from: b, to: a },
   ];
 }
+
+/** Gives the nodes WireGuard, which fails on the `lost` paths. With `all`, it also carries ingress. */
+function wireguard({
+  all = false,
+  lost = [],
+  nat = [],
+}: {
+  all?: boolean;
+  lost?: readonly Cut[];
+  nat?: readonly string[];
+}): (node: MeasuredNode) => Partial<MeasuredNode> {
+  return ({ name, probes, ready }) => {
+    const works = (number: number): boolean => !lost.some(({ from, to }) => from === name && to === NAMES[number - 1]);
+    const mtus = all ? { networkMtu: 1_390, tunnelMtu: 1_390 } : {};
+    return {
+      ready: ready && { ...ready, ...mtus, wireguard: { addr: "10.255.0.1", port: 1 }, ingressEncrypted: all },
+      probes: new Map(
+        [...probes].map(([number, probe]) => [number, { ...probe, wireguardFull: works(number) || undefined }]),
+      ),
+      tunnel: NodeTunnel.fromPartial({ entry: { port: 4_797 } }),
+      isBehindNat: nat.includes(name),
+    };
+  };
+}
+
+test("names the port that an encrypted network needs, and the VXLAN port only where it is used", () => {
+  const lost = both("m1", "w1");
+  const blocked =
+    /^wireguard: WireGuard \(UDP port 4797\) does not get through between m1 .* though other UDP packets do: there has been no handshake\. Allow UDP port 4797 /;
+  assert.match(only({ change: wireguard({ lost }) }), blocked);
+  assert.match(only({ tunnel: lost, change: wireguard({ all: true, lost }) }), blocked);
+  assert.match(only({ tunnel: lost, change: wireguard({}) }), /Allow UDP port 4789 /);
+  assert.match(only({ tunnel: lost, change: wireguard({ all: true }) }), /but the ingress network inside it does not/);
+});
+
+test("a node behind NAT needs the tunnel, and no open port", () => {
+  const cuts = [...both("m1", "w1"), ...both("w1", "w2")];
+  assert.match(
+    only({ direct: cuts, tunnel: cuts, change: wireguard({ nat: ["w1"] }) }),
+    /^nat: node w1 is behind NAT, .* --encrypt-data-path/,
+  );
+  assert.deepEqual(told({ direct: cuts, change: wireguard({ all: true, nat: ["w1"] }) }), []);
+  const lost = both("w1", "w2");
+  assert.match(only({ tunnel: lost, change: wireguard({ all: true, lost, nat: ["w1", "w2"] }) }), /no relay is up/);
+});
+
+test("a node without WireGuard is a problem only if every network needs it", () => {
+  const lacking =
+    (all: boolean) =>
+    (node: MeasuredNode): Partial<MeasuredNode> => {
+      const { ready, ...rest } = wireguard({ all })(node);
+      if (node.name !== "w2") return { ...rest, ready };
+      return {
+        ready: ready && { ...ready, wireguard: undefined },
+        tunnel: NodeTunnel.create({ problem: "node w2 has none" }),
+      };
+    };
+  assert.match(only({ change: lacking(false) }), /^note wireguard: node w2 has none\. It gets no tasks/);
+  assert.match(only({ change: lacking(true) }), /^wireguard: node w2 has none/);
+});
 
 test("reports nothing for nodes that reach each other", () => {
   assert.deepEqual(told({}), []);
@@ -258,7 +319,7 @@ function agents({
         }
         if (asked.frame?.$case === "probeFinish") {
           const nodes = numbers.map((number) => ({ number, direct: true, tunnel: true }));
-          yield frame({ $case: "probeHeard", value: { nodes } });
+          yield frame({ $case: "probeHeard", value: { nodes, peers: [] } });
           yield frame({ $case: "exit", value: { code: 0 } });
           return;
         }
