@@ -32,7 +32,7 @@ export function addNetwork(command: Command, context: Context): void {
     .option("--ingress", "Create swarm routing-mesh network")
     .option(
       "-o, --opt <option>",
-      "Set driver specific options (com.docker.network.driver.mtu=N; macvlan: parent=DEVICE)",
+      "Set driver specific options (com.docker.network.driver.mtu=N; overlay: encrypted; macvlan: parent=DEVICE)",
       collect,
     )
     .option("--label <label>", "Set metadata on a network", collect)

@@ -34,6 +34,8 @@ export interface NodeDetails extends NodeRow {
   readonly dataPathAddress: string;
   readonly platform: string;
   readonly kernel: string;
+  /** "kernel", "wireguard-go" or "none". Empty if unknown. */
+  readonly wireguard: string;
   readonly engineLabels: readonly string[];
   readonly nanoCpus: Reservation;
   readonly memoryBytes: Reservation;

@@ -1,6 +1,7 @@
 // Serves the views of the node pages.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { implementationName } from "../../../../proto/model/network/encryption.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { printResource } from "../../../../proto/model/service/generic-resource.ts";
@@ -64,6 +65,7 @@ function nodeDetails(snapshot: Snapshot, ref: string): NodeDetails {
     dataPathAddress: dataPath?.addr ?? "",
     platform: platform === undefined ? "" : `${platform.os}/${platform.architecture}`,
     kernel: kernelVersion,
+    wireguard: node.description.tunnel === undefined ? "" : implementationName(node.description.tunnel),
     engineLabels: labelTexts(engineLabels).toSorted(),
     nanoCpus: reservation("nanoCpus"),
     memoryBytes: reservation("memoryBytes"),

@@ -2,6 +2,7 @@
 
 import { SwarmError, isSwarmError } from "../../../../../proto/base/errors.ts";
 import { isDirect } from "../../../../../proto/model/network/driver.ts";
+import { hasEncryptedOption } from "../../../../../proto/model/network/encryption.ts";
 import { effectivePorts, isIngressPort, protocolName } from "../../../../../proto/model/network/port.ts";
 import { addressesOn, usesNetwork } from "../../../../../proto/model/network/users.ts";
 import { nodeName } from "../../../../../proto/model/node-name.ts";
@@ -88,7 +89,13 @@ async function usageOf({ control, signal, snapshot }: ViewContext, ref: string):
 
 function outline({ id, ipam, spec }: NormalizedNetwork): Omit<NetworkRow, "services"> {
   const { attachable, driver, ingress, internal, name } = spec;
-  const traits = Object.entries({ ingress, internal, attachable, direct: isDirect(spec) });
+  const traits = Object.entries({
+    ingress,
+    internal,
+    attachable,
+    encrypted: hasEncryptedOption(spec),
+    direct: isDirect(spec),
+  });
   return {
     id,
     name,

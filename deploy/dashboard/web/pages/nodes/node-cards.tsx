@@ -51,6 +51,7 @@ export function DetailsCard({ node, role }: { readonly node: NodeDetails; readon
           ["Version", node.version],
           ["Platform", node.platform],
           ["Kernel", node.kernel],
+          ["WireGuard", node.wireguard],
           ["Labels", tags(node.labels)],
           ["Engine labels", tags(node.engineLabels)],
           ["Resources", tags(node.genericResources)],
