@@ -43,7 +43,7 @@ test("swarm update and node update keep the settings", async () => {
   await tsswarm("node update --relay self");
   await docker("swarm update --task-history-limit=3");
   await docker("node update --label-add a=b m1");
-  assert.match(await tsswarm("info"), /Encrypt Data Path: true\n +Tunnel Port: 5000\n/);
+  assert.match(await tsswarm("info"), /Encrypt Data Path: true\n +Tunnel Port: +5000\n/);
   assert.match(
     await tsswarm("node inspect -f {{.Spec.Relay}},{{.Tunnel.WireGuard}} m1"),
     /^true,(kernel|wireguard-go)$/,

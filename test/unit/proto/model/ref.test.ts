@@ -35,7 +35,7 @@ test("the ID of a network beats a cluster network and a local network that are n
   const { control, store } = await set();
   const id = await make(control, "app", { attachable: true });
   await make(control, id, { attachable: true });
-  assert.equal(findAttachable(store.view(), id)?.name, "app");
+  assert.equal(findAttachable(store.view(), { nodeId: "n1", ref: id })?.name, "app");
   const local = [id, id.slice(0, 3)].map((name) => ({ id: `local-${name}`, spec: spec(name), createdAtMs: 0 }));
   const components = { localNetworks: { catalog: () => Promise.resolve({ list: () => local }) } };
   const deps = { control, components, role: () => "manager" } as unknown as NetworkServiceDeps;

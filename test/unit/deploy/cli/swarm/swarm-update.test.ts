@@ -54,6 +54,8 @@ test("shows the configured settings, and the defaults for those that are not set
       " Node Prune After: never",
       " On Volume Unavailable: empty",
       " Network Isolation: false",
+      " Encrypt Data Path: false",
+      " Tunnel Port: 4797",
       "Dispatcher:",
       " Heartbeat Period: 5s",
       "CA Configuration:",
@@ -71,5 +73,7 @@ test("shows the configured settings, and the defaults for those that are not set
     NodePruneAfter: 1_000_000_000,
     OnVolumeUnavailable: "empty",
     NetworkIsolation: false,
+    EncryptDataPath: false,
+    TunnelPort: 4_797,
   });
 });
