@@ -23,7 +23,7 @@ function lead(store: Store): () => void {
 }
 
 function attach(store: Store, digit: string, change: object = {}): Promise<readonly string[]> {
-  const networkId = findAttachable(store.view(), "app")?.id ?? "";
+  const networkId = findAttachable(store.view(), { nodeId: "n1", ref: "app" })?.id ?? "";
   const asked = { id: digit.repeat(64), nodeId: "n1", networkId, names: [`c${digit}`], asked: [], ...change };
   return attachContainer(store, asked, LOCAL.signal);
 }
