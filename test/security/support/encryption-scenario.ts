@@ -19,8 +19,8 @@ export function encryptionScenario(hosts: Hosts): void {
   const { manager, worker } = hosts;
   const both = [manager, worker];
   /** A client on the manager and a server on the worker, each on both networks. */
-  let client: Record<Network, Container>;
-  let server: Record<Network, Container>;
+  let client: Record<Path, Container>;
+  let server: Record<Path, Container>;
 
   const inTunnel = (host: Host, script: string): Promise<string> =>
     host.sh(`nsenter --net=${host.runDir}/netns/tunnel ${script}`);
@@ -34,16 +34,17 @@ export function encryptionScenario(hosts: Hosts): void {
   const keysOf = (): Promise<string[]> =>
     Promise.all(both.map((host) => host.sh(`sha256sum < ${host.runDir}/tunnel/key`)));
 
-  async function start(name: string, host: Host, flags: string): Promise<Record<Network, Container>> {
+  async function start(name: string, host: Host, port: number): Promise<Record<Path, Container>> {
     const place = `--constraint node.hostname==${host.hostname} --network secret --network plain`;
-    await manager.sh(`tsswarm service create -q --name ${name} ${place} ${flags} ${DEMO}`);
+    await manager.sh(`tsswarm service create -q --name ${name} ${place} -p ${port}:80 ${DEMO}`);
     const inspect = `tsswarm inspect -f '{{.State.Pid}}' $(tsswarm ps -q -f label=com.docker.swarm.service.name=${name})`;
     const pid = Number(await host.sh(inspect));
     const on = async (subnet: string): Promise<Container> => {
       const list = await host.sh(`nsenter -t ${pid} -n ip -o -4 addr show to ${subnet}`);
       return { host, pid, address: /inet ([\d.]+)/.exec(list)?.[1] ?? assert.fail(list) };
     };
-    return { secret: await on("10.71.0.0/24"), plain: await on("10.72.0.0/24") };
+    const ingress = await manager.sh("tsswarm network inspect -f '{{(index .IPAM.Config 0).Subnet}}' ingress");
+    return { secret: await on("10.71.0.0/24"), plain: await on("10.72.0.0/24"), ingress: await on(ingress.trim()) };
   }
 
   /** The published port's client is the manager's host, so that only the mesh crosses the link. */
@@ -55,10 +56,10 @@ export function encryptionScenario(hosts: Hosts): void {
       : within(client[path], curl(server[path].address));
   }
 
+  /** The host sends to the server's ingress address as a router does, which works without the firewall's rules. */
   function send(path: Path): Promise<string> {
-    return path === "ingress"
-      ? manager.sh(datagrams("marker-ingress", { address: manager.address, port: PUBLISHED }))
-      : within(client[path], datagrams(`marker-${path}`, { address: server[path].address, port: CLOSED_PORT }));
+    const script = datagrams(`marker-${path}`, { address: server[path].address, port: CLOSED_PORT });
+    return path === "ingress" ? manager.sh(script) : within(client[path], script);
   }
 
   /** Returns the paths whose payload could be read on the link. */
@@ -84,8 +85,9 @@ export function encryptionScenario(hosts: Hosts): void {
   async function underTraffic(t: TestContext, change: () => Promise<unknown>): Promise<void> {
     const before = await tasks();
     const prefix = `nsenter -t ${client.plain.pid} -n`;
-    const virtual = await manager.sh(`${prefix} -m /bin/nslookup server | sed -n 's/^Address: //p' | tail -1`);
-    const targets = [server.secret.address, server.plain.address, virtual.trim()].map((to) => ({ prefix, to }));
+    const service = await manager.sh("tsswarm service inspect -f '{{json .Endpoint.VirtualIPs}}' server");
+    const virtual = /10\.72\.0\.\d+/.exec(service)?.[0] ?? assert.fail(service);
+    const targets = [server.secret.address, server.plain.address, virtual].map((to) => ({ prefix, to }));
     const connections: Connection[] = [];
     try {
       for (const target of [...targets, { to: `${manager.address}:${PUBLISHED}` }])
@@ -99,14 +101,21 @@ export function encryptionScenario(hosts: Hosts): void {
     assert.equal(await tasks(), before);
   }
 
-  /** Returns whether an unencrypted VXLAN packet from the manager's host reaches the server. */
-  async function acceptsClearVxlan(network: Network): Promise<boolean> {
+  /** Returns whether an unencrypted VXLAN packet reaches the server. */
+  async function acceptsClearVxlan(network: Network, sender: "host" | "container" = "host"): Promise<boolean> {
     const id = (await manager.sh(`tsswarm network inspect -f '{{.Id}}' ${network}`)).trim();
     const device = await worker.sh(`nsenter --net=${worker.runDir}/netns/overlay-${id} ip -d link show vx0`);
     const vni = Number(/vxlan id (\d+)/.exec(device)?.[1] ?? assert.fail(device));
     const packet = vxlanPacket(vni, { from: client[network].address, to: server[network].address });
     const before = await arrivals(server[network]);
-    await manager.sh(`echo ${packet.toString("base64")} | base64 -d > /dev/udp/${worker.address}/${DATA_PATH_PORT}`);
+    const script = (to: string): string =>
+      `echo ${packet.toString("base64")} | base64 -d > /dev/udp/${to}/${DATA_PATH_PORT}`;
+    if (sender === "host") await manager.sh(script(worker.address));
+    else {
+      const tunnelAddress =
+        /inet ([\d.]+)/.exec(await inTunnel(worker, "ip -o -4 addr show wg0"))?.[1] ?? assert.fail();
+      for (const from of [client.plain, server.plain]) await within(from, script(tunnelAddress));
+    }
     // This takes the same link later.
     await request("plain");
     return (await arrivals(server[network])) > before;
@@ -119,10 +128,7 @@ export function encryptionScenario(hosts: Hosts): void {
   test("an encrypted network's payload cannot be read on the link, unlike that of the others", async () => {
     await manager.sh(`tsswarm network create --opt encrypted --subnet 10.71.0.0/24 secret &&
       tsswarm network create --subnet 10.72.0.0/24 plain`);
-    [client, server] = await Promise.all([
-      start("client", manager, ""),
-      start("server", worker, `-p ${PUBLISHED}:80 -p ${PUBLISHED}:${CLOSED_PORT}/udp`),
-    ]);
+    [client, server] = await Promise.all([start("client", manager, PUBLISHED + 1), start("server", worker, PUBLISHED)]);
     await untilConnected();
     assert.deepEqual(await readable(request), ["plain", "ingress"]);
     assert.deepEqual(await readable(send), ["plain", "ingress"]);
@@ -133,9 +139,10 @@ export function encryptionScenario(hosts: Hosts): void {
     }
   });
 
-  test("an encrypted network does not accept unencrypted VXLAN, even from a node", async () => {
+  test("an encrypted network does not accept unencrypted VXLAN, from a node or a container", async () => {
     assert.equal(await acceptsClearVxlan("plain"), true);
     assert.equal(await acceptsClearVxlan("secret"), false);
+    assert.equal(await acceptsClearVxlan("secret", "container"), false);
   });
 
   test("connections survive turning encryption on for the whole data path", async (t) => {
@@ -145,6 +152,8 @@ export function encryptionScenario(hosts: Hosts): void {
     });
     assert.deepEqual(await readable(request), []);
     assert.equal(await acceptsClearVxlan("plain"), false);
+    assert.equal(await acceptsClearVxlan("plain", "container"), false);
+    await manager.sh("tsswarm network doctor");
   });
 
   test("connections survive a key rotation", async (t) => {
