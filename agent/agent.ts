@@ -3,7 +3,7 @@
 
 import { join } from "node:path";
 import { AssertionError } from "../proto/base/assert.ts";
-import { childSignal, withDeadline } from "../proto/base/abort.ts";
+import { abortable, childSignal, withDeadline } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../proto/base/errors.ts";
@@ -76,6 +76,8 @@ export interface AgentOptions {
   readonly managers: readonly string[];
   /** Connects with this node's certificate. Called for each session, so that a renewed certificate is picked up. */
   readonly dial: (address: string) => ManagerLink;
+  /** Until this resolves, the agent only runs its known tasks. */
+  readonly mayDial?: Promise<unknown>;
   readonly executor: Executor;
   /** Watches the cluster's networks. */
   readonly networks?: NetworkFollower;
@@ -180,7 +182,10 @@ export class Agent {
     await this.#managers.load(this.#options.managers);
     await this.#worker.start(group.signal);
     group.spawn(() => this.#worker.join());
-    group.spawn((stop) => this.#connect(stop));
+    group.spawn(async (stop) => {
+      if (this.#options.mayDial !== undefined) await abortable(this.#options.mayDial, stop);
+      await this.#connect(stop);
+    });
     await group.join();
   }
 

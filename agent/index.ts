@@ -1,6 +1,6 @@
 // The agent's public interface: everything that the daemon needs to run a node.
 
-export { Agent } from "./agent.ts";
+export { type AgentOptions, Agent } from "./agent.ts";
 export { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "./open.ts";
 export { RedisSink } from "./redis/sink.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
@@ -12,7 +12,7 @@ export { remapRange } from "./container/userns/range.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";
 export { type KeyWrapper, readIdentityInfo } from "./identity/files.ts";
-export { type IssuedIdentity, NodeIdentity } from "./identity/identity.ts";
+export { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity/identity.ts";
 export { JoinKey } from "./identity/join-key.ts";
 export { joinCluster, renewingIssuer } from "./identity/join.ts";
 export type * from "./image/content.ts";

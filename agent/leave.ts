@@ -27,10 +27,12 @@ export async function notifyLeave(
   for (const address of managers) {
     const ms = Math.min(REPLY_TIMEOUT_MS, untilMs - clock.monotonicMs());
     if (ms <= 0) break;
-    const link = dial(address);
+    let link: ReturnType<typeof dial> | undefined;
     try {
+      link = dial(address);
+      const { client } = link;
       const bound = { clock, ms, what: `notifying ${address} that this node is leaving`, parent: signal };
-      await withDeadline(bound, (until) => link.client.leave({}, { signal: until }));
+      await withDeadline(bound, (until) => client.leave({}, { signal: until }));
       return;
     } catch (error) {
       signal.throwIfAborted();
@@ -40,7 +42,7 @@ export async function notifyLeave(
         error: errorText(error),
       });
     } finally {
-      link.close();
+      link?.close();
     }
   }
   logger.warn("no manager was notified that this node is leaving; it will be marked down after missed heartbeats");

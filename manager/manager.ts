@@ -18,6 +18,8 @@ import type { RpcServer } from "../proto/rpc/server.ts";
 import { ACCESS } from "./rpc/access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./rpc/authorization.ts";
 import { Alerts } from "./alerts/alerts.ts";
+import { checkBackupAllowed } from "./autolock/cluster-key.ts";
+import { followUnlockKey } from "./autolock/follow.ts";
 import { announceAddress } from "./membership/announce-address.ts";
 import type {
   GroupManager,
@@ -75,11 +77,9 @@ interface ManagerDeps {
   readonly network: ManagerNetwork;
   readonly store: Store;
   readonly log: ReplicatedLog;
-  /** The log's last index when it was opened. */
-  readonly lastIndex: number;
+  readonly storage: RaftStorage;
   readonly historyStore: HistoryStore;
   readonly raft: RaftTransport;
-  readonly clusterId: string;
 }
 
 export class Manager implements GroupManager {
@@ -95,6 +95,7 @@ export class Manager implements GroupManager {
   readonly #network: ManagerNetwork;
   readonly #store: Store;
   readonly #log: ReplicatedLog;
+  readonly #storage: RaftStorage;
   readonly #lastIndexAtStart: number;
   readonly #historyStore: HistoryStore;
   readonly #live: LiveEvents;
@@ -115,13 +116,14 @@ export class Manager implements GroupManager {
     this.#network = network;
     this.#store = store;
     this.#log = log;
-    this.#lastIndexAtStart = deps.lastIndex;
+    this.#storage = deps.storage;
+    this.#lastIndexAtStart = deps.storage.lastIndex();
     this.#historyStore = deps.historyStore;
     this.history = deps.historyStore.history;
     this.#live = new LiveEvents(this.history, store, options.clock);
     this.#raft = deps.raft;
     this.nodeId = log.self.nodeId;
-    this.clusterId = deps.clusterId;
+    this.clusterId = deps.storage.meta.clusterId;
     this.queries = createHistoryQueries({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
     const peers = new Peers((addr) => network.connect(addr));
     const leadership = new LeaderLocator({ log, store, clock: options.clock });
@@ -174,7 +176,7 @@ export class Manager implements GroupManager {
       onRoles,
       local: (leading) => leading.membership,
       admit: (context) => checkForwarder(store.view(), context),
-      repeatable: ["join", "leave"],
+      repeatable: ["join", "leave", "confirmUnlockKey"],
     });
     this.#dispatcher = dispatcherHandlers({
       leadership,
@@ -286,15 +288,7 @@ export class Manager implements GroupManager {
       );
       store.attach(log, new FormatLevelGate({ log, store }));
       if (raft === undefined) throw new Error("the log did not create a transport");
-      return new Manager(options, {
-        network,
-        store,
-        log,
-        historyStore,
-        raft,
-        clusterId: storage.meta.clusterId,
-        lastIndex: storage.lastIndex(),
-      });
+      return new Manager(options, { network, store, log, historyStore, raft, storage });
     } catch (error) {
       raft?.close();
       await storage.close();
@@ -394,6 +388,30 @@ export class Manager implements GroupManager {
     await group.join();
   }
 
+  async followUnlockKey(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
+    const { lock } = this.#options;
+    if (lock === undefined) return;
+    const parts = {
+      lock,
+      nodeId: this.nodeId,
+      store: this.#store,
+      storage: this.#storage,
+      history: this.#historyStore,
+    };
+    await followUnlockKey(
+      {
+        ...this.#options,
+        ...parts,
+        renewNodeKey: renew,
+        requestSnapshot: () => this.#log.requestSnapshot(),
+        catchUp: (until) => this.hasMajority(until),
+        confirm: (generation, until) =>
+          this.#membership.confirmUnlockKey({ generation }, { caller: this.#self, signal: until }),
+      },
+      signal,
+    );
+  }
+
   async leave(signal: AbortSignal): Promise<void> {
     try {
       await this.#membership.leave({}, { caller: this.#self, signal });
@@ -424,6 +442,7 @@ export class Manager implements GroupManager {
 
   async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
     await this.#catchUp(signal);
+    checkBackupAllowed(this.#store.view(), passphrase);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
     if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));
     else yield* encryptBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);

@@ -5,6 +5,7 @@ import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
+import type { DiskLock } from "../proto/model/autolock/disk-lock.ts";
 import type { RecordSink } from "../proto/model/redis/sink.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
@@ -50,6 +51,8 @@ export interface GroupManagerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Encrypts the key rings while autolock is on. It must be unlocked. */
+  readonly lock?: DiskLock | undefined;
   /** Defaults to the real disk. */
   readonly disk?: Disk;
   /** Defaults to 10,000. */
@@ -139,6 +142,11 @@ export interface GroupManager extends EventSource {
   /** Runs until the signal aborts. Rejects if the log can no longer be written or an assertion fails. */
   run(signal: AbortSignal): Promise<void>;
   /**
+   * Keeps the disk on the cluster's unlock key until the signal aborts. `renew` replaces the node's key and
+   * certificate. Run it beside `run`.
+   */
+  followUnlockKey(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void>;
+  /**
    * Prepares to leave the cluster: transfers leadership, removes this member from the Raft group and demotes the node.
    * Throws FailedPrecondition if this is the last manager or the rest would lose quorum, and Unavailable without a
    * leader.
@@ -152,7 +160,7 @@ export interface GroupManager extends EventSource {
   handOver(signal: AbortSignal): Promise<void>;
   /**
    * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
-   * the backup. Throws Unavailable without a quorum.
+   * the backup. Throws Unavailable without a quorum, and FailedPrecondition without a passphrase if autolock is on.
    */
   backup(signal: AbortSignal, passphrase?: string): AsyncIterable<Uint8Array>;
   /**

@@ -51,6 +51,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       "tsswarm swarm join --token SWMTKN-1-... 192.0.2.10:2377",
     ],
   ],
+  "swarm unlock-key": [
+    ["Print the key that unlocks a restarted manager", "tsswarm swarm unlock-key"],
+    ["Replace it", "tsswarm swarm unlock-key --rotate"],
+  ],
   "swarm join-token": [
     ["Print the command that adds a worker", "tsswarm swarm join-token worker"],
     ["Replace the manager token", "tsswarm swarm join-token --rotate manager"],

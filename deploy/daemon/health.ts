@@ -17,9 +17,13 @@ export async function pingSocket(socket: string, signal: AbortSignal): Promise<v
 }
 
 /** Resolves once the file and network threads have responded. */
-export async function healthOf(components: AgentComponents, membership: Membership | undefined): Promise<string> {
+export async function healthOf(
+  components: AgentComponents,
+  membership: Membership | "locked" | undefined,
+): Promise<string> {
   await components.describe();
   if (membership === undefined) return "Not in a cluster";
+  if (membership === "locked") return "Locked: run `tsswarm swarm unlock`";
   const { agent, manager } = membership;
   const isLeader = manager?.status().members.some((member) => member.isSelf && member.isLeader) === true;
   const role = manager === undefined ? "Worker" : isLeader ? "Manager and leader" : "Manager";

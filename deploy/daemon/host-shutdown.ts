@@ -17,9 +17,11 @@ const LEADERSHIP_TRANSFER_MS = 5_000;
 const NAMES_MAX = 5;
 
 type ShutdownContext = Pick<DaemonContext, "clock" | "logger"> & { readonly components: AgentComponents };
+/** A locked manager has only its agent. */
+type Member = Pick<Membership, "agent"> & Partial<Pick<Membership, "manager">>;
 
 /** Throws DeadlineExceeded, naming the containers that did not stop. */
-export async function shutDownNode(context: ShutdownContext, membership: Membership | undefined): Promise<void> {
+export async function shutDownNode(context: ShutdownContext, membership: Member | undefined): Promise<void> {
   const { components, logger } = context;
   // Not tied to the caller: once traffic is withdrawn, the stop must finish even if the client disconnects.
   const { signal } = new AbortController();
@@ -37,7 +39,7 @@ export async function shutDownNode(context: ShutdownContext, membership: Members
   logger.info("all containers have stopped; restart the daemon to run them again");
 }
 
-async function stopContainers(context: ShutdownContext, membership: Membership | undefined): Promise<void> {
+async function stopContainers(context: ShutdownContext, membership: Member | undefined): Promise<void> {
   const { clock, components } = context;
   const { engine } = components;
   const running = (): readonly ContainerView[] =>

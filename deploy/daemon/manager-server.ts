@@ -14,6 +14,7 @@ import { type RouteConnection, RpcServer } from "../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
+import type { NodeLock } from "./autolock/node-lock.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { DaemonContext } from "./components.ts";
 import { DashboardSwitch } from "./dashboard/dashboard-switch.ts";
@@ -27,6 +28,7 @@ import { ClusterPort } from "./remote/cluster-port.ts";
 export interface ManagerServerOptions extends DaemonContext {
   readonly components: AgentComponents;
   readonly identity: NodeIdentity;
+  readonly lock: NodeLock;
   readonly addresses: NodeAddresses;
   /** Undefined in a daemon that serves no API. */
   readonly api: RemoteApi | undefined;
@@ -97,8 +99,9 @@ export class ManagerServer {
   }
 
   /** Starts the manager. `onFailure` is called for a failure that is fatal to the daemon. */
-  run(onFailure: (error: unknown) => void): void {
+  run(renewNodeKey: (signal: AbortSignal) => Promise<void>, onFailure: (error: unknown) => void): void {
     this.#group.spawn((signal) => this.manager.run(signal));
+    this.#group.spawn((signal) => this.manager.followUnlockKey(renewNodeKey, signal));
     const { dashboard } = this;
     if (dashboard !== undefined) this.#group.spawn((signal) => dashboard.run(signal));
     this.#group.join().catch(onFailure);
@@ -132,6 +135,7 @@ export function managerOptions(
     (await registryOptions({ flags: options.options, environment: process.env }, logger)).environment;
   return {
     stateDir: options.options.stateDir,
+    lock: options.lock.disk,
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
     pingTunnel: (nodeId, ms) => options.components.nat.ping(nodeId, ms),

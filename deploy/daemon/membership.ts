@@ -2,17 +2,7 @@
 // opens on join or when the daemon starts as a member, and closes on leave or shutdown. Role changes do not affect
 // tasks.
 
-import { hostname } from "node:os";
-import { join } from "node:path";
-import {
-  type AgentComponents,
-  Agent,
-  MinuteFile,
-  NodeStats,
-  type NodeIdentity,
-  receiveImage,
-  renewingIssuer,
-} from "../../agent/index.ts";
+import { type Agent, type Issuer, type NodeIdentity, renewingIssuer } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { childSignal } from "../../proto/base/abort.ts";
@@ -20,32 +10,24 @@ import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import { ImageSourcesService } from "../../proto/gen/blobs.ts";
-import { DispatcherService } from "../../proto/gen/dispatcher.ts";
-import { NetworksService } from "../../proto/gen/networks.ts";
-import { RoutersService } from "../../proto/gen/routes.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
-import { createClient } from "../../proto/rpc/client.ts";
 import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
 import { type ClientSecurity, clientCredentials } from "../../proto/rpc/tls.ts";
-import { localListenerAddr, splitHostPort } from "./addresses.ts";
+import { localListenerAddr } from "./addresses.ts";
+import type { NodeLock } from "./autolock/node-lock.ts";
 import type { NodeAddresses } from "./config.ts";
 import { openImageListener } from "./image-listener.ts";
-import { hostAddrs } from "./own-addresses.ts";
-import type { DaemonContext } from "./components.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
-import type { RemoteApi } from "./remote/api.ts";
-import { serveRelayed } from "./remote/relayed.ts";
+import { NodeAgent, type NodeAgentOptions } from "./node-agent.ts";
 
-export interface MembershipOptions extends DaemonContext {
-  readonly components: AgentComponents;
+export interface MembershipOptions extends NodeAgentOptions {
   readonly identity: NodeIdentity;
+  readonly lock: NodeLock;
   readonly addresses: NodeAddresses;
-  readonly api: RemoteApi | undefined;
   /** Set if the node is already a manager. */
   readonly part: ManagerServer | undefined;
-  /** Called when a component fails and the daemon cannot continue. */
-  readonly onFailure: (error: unknown) => void;
+  /** Set if the agent was started while the node was locked. */
+  readonly nodeAgent?: NodeAgent | undefined;
 }
 
 /** Backoff between attempts to start the manager. */
@@ -55,7 +37,8 @@ const RETRY_MAX_MS = 30_000;
 export class Membership {
   readonly identity: NodeIdentity;
   readonly agent: Agent;
-  readonly #stats: NodeStats;
+  readonly #nodeAgent: NodeAgent;
+  readonly #issuer: Issuer;
   readonly #options: MembershipOptions;
   readonly #group: Group = new Group(new AbortController().signal);
   /** Raised when the certificate is renewed or this manager is removed from the Raft group. */
@@ -68,74 +51,29 @@ export class Membership {
   /** Stops serving images and volumes to other nodes, and ends volume jobs. */
   #closeImages: () => Promise<void> = () => Promise.resolve();
 
-  private constructor(options: MembershipOptions) {
-    const { addresses, api, clock, identity, logger, components, part, random } = options;
+  private constructor(options: MembershipOptions, nodeAgent: NodeAgent) {
+    const { addresses, identity, part } = options;
     this.#options = options;
     this.identity = identity;
     this.#addresses = addresses;
-    const dir = join(options.options.stateDir, "agent");
-    this.#stats = new NodeStats({
-      node: { id: identity.info.nodeId, name: hostname() },
-      file: new MinuteFile(dir),
-      hasAdopted: () => components.executor.hasAdopted,
-      sampler: components.sampler,
-      endedRuns: components.endedRuns,
-      redis: components.redis,
-      clock,
-      logger: logger.child("stats"),
-    });
-    this.agent = new Agent({
-      dir,
-      managers: part === undefined ? identity.managers : [addresses.advertiseAddr, ...identity.managers],
-      dial: (address) => {
-        const channel = this.#dial(address, clientCredentials(identity.tls));
-        const client = createClient(DispatcherService, channel);
-        return {
-          client,
-          networks: createClient(NetworksService, channel),
-          routers: createClient(RoutersService, channel),
-          images: createClient(ImageSourcesService, channel),
-          close: () => channel.close(),
-        };
-      },
-      api: api && ((open, input, signal) => serveRelayed(api, { open, input }, signal)),
-      stats: (open, signal) => this.#stats.serve(open, signal),
-      executor: components.executor,
-      networks: components.clusterNetworks,
-      router: components.router,
-      images: {
-        run: (client, signal) => components.peers.tracker.run(client, signal),
-        receive: (open, signal) =>
-          receiveImage({ store: components.images, peers: components.peers, clock }, open, signal),
-      },
-      volumes: components.volumeReporter,
-      volumeJobs: components.volumeJobs,
-      logins: components.logins,
-      onRedis: (setting) => components.redis.use(setting),
-      allowJsonLogs: () => components.logs.allowJson(),
-      clock,
-      random,
-      logger: logger.child("agent"),
-      onNode: (node) => identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker"),
-    });
+    this.#nodeAgent = nodeAgent;
+    this.agent = nodeAgent.agent;
+    this.#issuer = renewingIssuer(() => identity, { addresses: () => this.#issuers(), dial: this.#dial });
     if (part !== undefined) this.#startManager(part);
   }
 
   /** Starts all components. Tasks keep running whether or not a manager responds. Closes the manager on failure. */
   static async open(options: MembershipOptions, signal: AbortSignal): Promise<Membership> {
+    const { addresses, components, identity, part } = options;
+    const managers = part === undefined ? identity.managers : [addresses.advertiseAddr, ...identity.managers];
+    let { nodeAgent } = options;
     try {
-      await options.components.clusterNetworks.start(signal);
-      const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
-      const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
-      const { nodeId } = options.identity.info;
-      const self = { nodeId, advertised: host, dataPathAddr, listenAddr, hostAddrs };
-      await options.components.clusterNetworks.join(self, signal);
+      nodeAgent ??= await NodeAgent.open(options, { nodeId: identity.info.nodeId, addresses, managers }, signal);
     } catch (error) {
-      await options.part?.close();
+      await part?.close();
       throw error;
     }
-    const membership = new Membership(options);
-    const { identity, components } = options;
+    const membership = new Membership(options, nodeAgent);
     const { listenAddr } = options.addresses;
     const { nat, peers, volumeJobs } = components;
     membership.#closeImages = await openImageListener({ ...options, identity, listenAddr, nat, peers, volumeJobs });
@@ -194,6 +132,7 @@ export class Membership {
   /** Stops calls, sessions and loops. Containers keep running. */
   async close(): Promise<void> {
     this.#group.stop();
+    const agentClosed = this.#nodeAgent.close();
     await this.#closeImages();
     await this.#exclusively(async () => {
       await this.#managerServer?.close();
@@ -201,11 +140,12 @@ export class Membership {
     });
     // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);
+    await agentClosed;
   }
 
   #run(): void {
     const { identity } = this;
-    const others = renewingIssuer(() => identity, { addresses: () => this.#issuers(), dial: this.#dial });
+    const others = this.#issuer;
     const issuer: typeof others = (csrPem, signal) => {
       const { manager } = this;
       const hasExpired = this.#options.clock.now() >= identity.info.expiresAtMs;
@@ -214,8 +154,10 @@ export class Membership {
     };
     const unsubscribe = identity.onChange(() => this.#roleChanged.raise());
     this.#group.signal.addEventListener("abort", unsubscribe, { once: true });
-    this.#group.spawn((signal) => this.agent.run(signal));
-    this.#group.spawn((signal) => this.#stats.run(signal));
+    this.#nodeAgent.connect({
+      dial: (address) => this.#dial(address, clientCredentials(identity.tls)),
+      onNode: (node) => identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker"),
+    });
     this.#group.spawn((signal) => identity.run(issuer, signal));
     this.#group.spawn((signal) => this.#followRole(signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
@@ -230,9 +172,8 @@ export class Membership {
 
   /** Starts and stops the manager to match the certificate and the Raft membership, until the signal aborts. */
   async #followRole(signal: AbortSignal): Promise<void> {
-    const { clock, logger, options, random } = this.#options;
+    const { clock, logger, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
-    if (this.identity.info.role === "worker") await removeManagerState(options.stateDir);
     for (;;) {
       let retryMs: number | undefined;
       try {
@@ -268,10 +209,14 @@ export class Membership {
       logger.warn(
         "this node is no longer a manager (demoted or removed from the Raft group); its containers keep running",
       );
-      if (role === "worker") return "";
-      return "this node was removed from the Raft group; it becomes a worker as soon as a manager issues it a worker certificate";
+      if (role === "manager")
+        return "this node was removed from the Raft group; it becomes a worker as soon as a manager issues it a worker certificate";
     }
-    if (role === "worker") return "";
+    if (role === "worker") {
+      await removeManagerState(options.stateDir);
+      await this.#options.lock.release();
+      return "";
+    }
     this.#startManager(await this.#becomeManager(signal));
     logger.info("this node is now a manager");
     return "";
@@ -305,7 +250,10 @@ export class Membership {
     // A removal recorded in the log is signaled before a listener can be added.
     if (removed.aborted) this.#roleChanged.raise();
     else removed.addEventListener("abort", () => this.#roleChanged.raise(), { once: true });
-    part.run((error) => this.#options.onFailure(error));
+    part.run(
+      (signal) => this.identity.renew(this.#issuer, signal),
+      (error) => this.#options.onFailure(error),
+    );
     this.agent.dialNext(this.#addresses.advertiseAddr);
   }
 

@@ -1,12 +1,12 @@
-// The node, either standalone or a member of one cluster. Implements init, join, leave and restore for the local
-// socket.
+// The node, either standalone or a member of one cluster. Implements init, join, leave, unlock and restore for the
+// local socket.
 
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
-  type AgentComponents,
-  type IssuedIdentity,
+  type Agent,
+  type IdentityOptions,
   NodeIdentity,
   createImageHandlers,
   createVolumeHandlers,
@@ -15,15 +15,8 @@ import {
   joinCluster,
   withChanges,
 } from "../../agent/index.ts";
-import type {
-  BootstrapResult,
-  ClusterControl,
-  GroupManager,
-  GroupManagerOptions,
-  GroupManagers,
-} from "../../manager/index.ts";
-import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { BootstrapResult, ClusterControl, GroupManager } from "../../manager/index.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type {
   DiskUsageResponse,
   InfoResponse,
@@ -40,35 +33,29 @@ import { parseJoinToken } from "../../proto/model/join-token.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { certificateDigest } from "../../proto/rpc/tls.ts";
 import { managerAddr } from "./addresses.ts";
-import { type NodeAddresses, removeClusterState, writeAddresses } from "./config.ts";
+import { NodeLock, lockedError } from "./autolock/node-lock.ts";
+import { type LockedNode, startIfLocked } from "./autolock/start-locked.ts";
+import { type NodeAddresses, writeAddresses } from "./config.ts";
 import { diskUsage } from "./disk-usage.ts";
 import { notManager } from "./not-manager.ts";
 import { healthOf } from "./health.ts";
 import { shutDownNode } from "./host-shutdown.ts";
 import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./services/info.ts";
-import { leaveWarning } from "./leave-warning.ts";
-import type { DaemonContext } from "./components.ts";
+import { leaveCluster, undoJoin } from "./leave-cluster.ts";
+import { type CreateGroup, forceNewCluster, foundCluster } from "./found-cluster.ts";
+import type { NodeAgentOptions } from "./node-agent.ts";
 import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts";
 import { Membership } from "./membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
-import { joinRaftGroup, leaveRaftGroup } from "./raft-group.ts";
-import type { RemoteApi } from "./remote/api.ts";
-
-export interface SwarmNodeOptions extends DaemonContext {
-  readonly components: AgentComponents;
-  readonly api: RemoteApi | undefined;
-  /** Called when a required component fails. The daemon exits so that it can be restarted. */
-  readonly onFailure: (error: unknown) => void;
-}
+import { joinRaftGroup } from "./raft-group.ts";
 
 /** How long `swarm join` waits for the first session. The join itself has already succeeded. */
 const FIRST_SESSION_MS = 10_000;
 /** How long startup waits for task containers to be adopted, so that the first listings include them. */
 const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
-/** Timeout for stopping tasks when the node leaves. */
-const LEAVE_MS = 60_000;
+const SHUTTING_DOWN = "this node is shutting down; restart tsswarmd first";
 
 /** Reports whether a node that cannot reach any manager is joining its own cluster again. */
 function isRejoin({ agent, identity }: Membership, token: string): boolean {
@@ -79,22 +66,24 @@ function isRejoin({ agent, identity }: Membership, token: string): boolean {
 export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
   readonly volumeHandlers: ReturnType<typeof createVolumeHandlers>;
-  readonly #options: SwarmNodeOptions;
+  readonly #options: NodeAgentOptions & { readonly lock: NodeLock };
   readonly #joinKey = new JoinKey();
   #membership: Membership | undefined;
+  /** Set instead of the membership while this manager waits for its unlock key. */
+  #locked: LockedNode | undefined;
   #busy = false;
   #shutdown: Promise<void> | undefined;
   /** Why this node could not resume the membership in its state directory. Empty if there is no problem. */
   #startError = "";
 
-  constructor(options: SwarmNodeOptions) {
-    this.#options = options;
+  constructor(options: NodeAgentOptions) {
+    this.#options = { ...options, lock: new NodeLock(options.options.stateDir, options.random) };
     this.imageHandlers = withImageEvents(
       createImageHandlers(options.components, withChanges),
       options.components.engine.events,
     );
     this.volumeHandlers = createVolumeHandlers(options.components.volumes, () =>
-      this.#membership === undefined && this.#startError === "" ? undefined : options.components.volumeReporter,
+      this.#agent === undefined && this.#startError === "" ? undefined : options.components.volumeReporter,
     );
   }
 
@@ -105,7 +94,10 @@ export class SwarmNode {
   async start(signal: AbortSignal): Promise<void> {
     await this.#stopOrphans(signal);
     try {
-      await this.#resume(signal);
+      this.#locked = await startIfLocked(this.#options, this.#identityOptions(), signal);
+      if (this.#locked === undefined) await this.#resume(signal);
+      if (this.#agent !== undefined)
+        await this.#until(() => this.#options.components.executor.hasAdopted, ADOPTION_MS, signal);
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition")) throw error;
       this.#startError = error.message;
@@ -120,7 +112,7 @@ export class SwarmNode {
       logger.info("this node is not in a cluster; run `tsswarm swarm init` or `tsswarm swarm join`");
       return;
     }
-    const addresses = await currentAddresses(this.#nodeDir, this.#options);
+    const addresses = this.#locked?.addresses ?? (await currentAddresses(this.#nodeDir, this.#options));
     const { nodeId, role } = identity.info;
     logger.info("this node is a member of a cluster", { node: nodeId, role });
     let part: ManagerServer | undefined;
@@ -135,7 +127,22 @@ export class SwarmNode {
       if (manager !== undefined) part = await ManagerServer.over({ ...options, identity }, manager);
     }
     await this.#open(identity, { addresses, part }, signal);
-    await this.#until(() => this.#options.components.executor.hasAdopted, ADOPTION_MS, signal);
+  }
+
+  /** If the manager then fails to start, the node stays locked. */
+  unlock(key: string, signal: AbortSignal): Promise<void> {
+    return this.#exclusively(async () => {
+      const { lock, logger } = this.#options;
+      if (this.#locked === undefined)
+        throw this.#membership === undefined ? notManager(false) : preconditionError("swarm is not locked");
+      if (this.#shutdown !== undefined) throw preconditionError(SHUTTING_DOWN);
+      await lock.disk.load();
+      if (lock.disk.isLocked) lock.disk.unlock(key);
+      await this.#resume(signal);
+      if (this.#membership === undefined)
+        throw preconditionError(`this node's identity is missing from ${this.#nodeDir}`);
+      logger.info("this manager was unlocked");
+    });
   }
 
   diskUsage(signal: AbortSignal): AsyncIterable<DiskUsageResponse> {
@@ -145,12 +152,14 @@ export class SwarmNode {
   /** Containers keep running. */
   async close(): Promise<void> {
     await this.#membership?.close();
+    await this.#locked?.nodeAgent.close();
     this.#membership = undefined;
+    this.#locked = undefined;
   }
 
   /** Stops all containers because the host is shutting down. Later calls get the result of the first. */
   async shutDown(): Promise<void> {
-    this.#shutdown ??= shutDownNode(this.#options, this.#membership);
+    this.#shutdown ??= shutDownNode(this.#options, this.#membership ?? this.#locked?.nodeAgent);
     await this.#shutdown;
     // Only the agent stops tasks, and this node has none.
     if (this.#startError !== "")
@@ -166,7 +175,8 @@ export class SwarmNode {
     return this.#membership;
   }
 
-  role(): "none" | "worker" | "manager" {
+  role(): "none" | "worker" | "manager" | "locked" {
+    if (this.#locked !== undefined) return "locked";
     if (this.#membership === undefined) return "none";
     return this.#membership.manager === undefined ? "worker" : "manager";
   }
@@ -175,6 +185,7 @@ export class SwarmNode {
   manager(): GroupManager {
     const manager = this.#membership?.manager;
     if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
+    if (this.#locked !== undefined) throw lockedError();
     if (manager === undefined) throw notManager(this.#membership !== undefined);
     return manager;
   }
@@ -193,8 +204,8 @@ export class SwarmNode {
           signal,
         ),
       );
-      const { clusterId, joinTokenWorker } = made;
-      return { nodeId, clusterId, joinTokenWorker, addr: addresses.advertiseAddr, addressNote: note };
+      const { clusterId, joinTokenWorker, unlockKey } = made;
+      return { nodeId, clusterId, joinTokenWorker, unlockKey, addr: addresses.advertiseAddr, addressNote: note };
     });
   }
 
@@ -209,7 +220,7 @@ export class SwarmNode {
       const { addresses } = await newAddresses(this.#options, { ...UNSET_ADDRESSES, ...header });
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
-      const { clusterId } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
+      const { clusterId, unlockKey } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.restore(
           options,
           {
@@ -224,7 +235,7 @@ export class SwarmNode {
           signal,
         ),
       );
-      return { nodeId, clusterId, addr: addresses.advertiseAddr };
+      return { nodeId, clusterId, unlockKey, addr: addresses.advertiseAddr };
     });
   }
 
@@ -269,28 +280,16 @@ export class SwarmNode {
   leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     return this.#exclusively(async () => {
       const membership = this.#membership;
-      const { components, options, logger } = this.#options;
+      const { options, logger } = this.#options;
       if (membership === undefined && !existsSync(join(options.stateDir, "node"))) {
         throw new SwarmError("FailedPrecondition", "This node is not part of a swarm");
       }
-      const manager = membership?.manager;
-      if (manager !== undefined) {
-        if (!request.force) throw new SwarmError("FailedPrecondition", leaveWarning(manager.status()));
-        await leaveRaftGroup(this.#options, manager, signal);
-      }
-      await membership?.agent.drainRoutes(signal);
-      const until = AbortSignal.any([signal, AbortSignal.timeout(LEAVE_MS)]);
-      await membership?.agent.leave(until).catch((error: unknown) => {
-        if (!request.force) throw error;
-        logger.error("failed to stop some tasks", { error: errorText(error) });
-      });
-      await this.close();
-      await components.router.stop({ remove: true }, until);
-      await components.clusterNetworks.stop({ remove: true }, until);
-      await components.volumes.reconcile(new Set(), until);
-      await components.redis.close();
-      components.redis.use(undefined);
-      await removeClusterState(options.stateDir);
+      const parts = { agent: this.#agent, manager: membership?.manager, close: () => this.close() };
+      await leaveCluster(
+        this.#options,
+        { ...parts, force: request.force, isLocked: this.#locked !== undefined },
+        signal,
+      );
       // A node that failed to start has no agent to stop its tasks.
       await this.#stopOrphans(signal);
       this.#startError = "";
@@ -300,53 +299,32 @@ export class SwarmNode {
 
   /** Resolves with a one-line status once the node's components have responded. */
   health(): Promise<string> {
-    return healthOf(this.#options.components, this.#membership);
+    return healthOf(this.#options.components, this.#locked === undefined ? this.#membership : "locked");
   }
 
   info(): Promise<InfoResponse> {
     const { clock, components, options } = this.#options;
     const { stateDir } = options;
-    return nodeInfo({ components, clock, stateDir, membership: this.#membership, startError: this.#startError });
+    return nodeInfo({
+      components,
+      clock,
+      stateDir,
+      membership: this.#membership,
+      locked: this.#locked,
+      startError: this.#startError,
+    });
   }
 
-  /**
-   * Bootstraps a Raft group with this node as its only manager. `begin` creates the group and this node's certificate.
-   */
-  async #bootstrap(
-    addresses: NodeAddresses,
-    signal: AbortSignal,
-    begin: (
-      managers: GroupManagers,
-      options: GroupManagerOptions,
-      csrPem: string,
-    ) => Promise<{ readonly manager: GroupManager; readonly made: BootstrapResult }>,
-  ): Promise<BootstrapResult> {
-    let identity: NodeIdentity | undefined;
-    let bootstrapped: { readonly manager: GroupManager; readonly made: BootstrapResult } | undefined;
-    const ownIdentity = (): NodeIdentity => {
-      assert(identity !== undefined, "no peer is dialed before this node has its certificate");
-      return identity;
-    };
-    const options = { ...this.#options, addresses };
+  async #bootstrap(addresses: NodeAddresses, signal: AbortSignal, create: CreateGroup): Promise<BootstrapResult> {
     try {
-      const managers = await loadManagers();
-      const issuer = async (csrPem: string): Promise<IssuedIdentity> => {
-        bootstrapped = await begin(managers, managerOptions(options, ownIdentity), csrPem);
-        return { certPem: bootstrapped.made.certificatePem, caPem: bootstrapped.made.caCertificatePem };
-      };
-      await writeAddresses(this.#nodeDir, addresses);
-      const first = { issuer, managers: [addresses.advertiseAddr] };
-      identity = await NodeIdentity.create(this.#identityOptions(), first, signal);
-    } catch (error) {
-      await bootstrapped?.manager.close();
-      await this.#rollBack();
-      throw error;
-    }
-    try {
-      assert(bootstrapped !== undefined, "the certificate is issued when the group is created");
-      const part = await ManagerServer.over({ ...options, identity }, bootstrapped.manager);
+      const identityOptions = this.#identityOptions();
+      const { identity, made, part } = await foundCluster(
+        { ...this.#options, addresses },
+        { create, identityOptions },
+        signal,
+      );
       await this.#untilSession(await this.#open(identity, { addresses, part }, signal), signal);
-      return bootstrapped.made;
+      return made;
     } catch (error) {
       await this.#rollBack();
       throw error;
@@ -354,34 +332,15 @@ export class SwarmNode {
   }
 
   async #forceNewCluster(request: SwarmInitRequest, signal: AbortSignal): Promise<SwarmInitResponse> {
-    const membership = this.#membership;
-    if (membership?.manager === undefined) {
-      throw new SwarmError(
-        "FailedPrecondition",
-        "this node is not a manager: --force-new-cluster recovers a cluster from a manager that has lost quorum",
-      );
-    }
-    const { manager } = membership;
-    const { leader, members } = manager.status();
-    if (members.some((member) => !member.isSelf && !member.isLearner) && (await manager.hasMajority(signal))) {
-      throw new SwarmError(
-        "FailedPrecondition",
-        `the other managers are reachable${leader === undefined ? "" : `, and ${leader.addr} is the leader`}: --force-new-cluster is for a manager that has lost quorum, and would create a second cluster; to remove managers, use \`tsswarm node demote\``,
-      );
-    }
-    const { addresses } = await newAddresses(this.#options, {
-      listenAddr: request.listenAddr === "" ? membership.addresses.listenAddr : request.listenAddr,
-      advertiseAddr: request.advertiseAddr === "" ? membership.addresses.advertiseAddr : request.advertiseAddr,
-      dataPathAddr: request.dataPathAddr === "" ? membership.addresses.dataPathAddr : request.dataPathAddr,
-    });
-    await writeAddresses(this.#nodeDir, addresses);
-    await membership.forceNewCluster(addresses, signal);
+    if (this.#locked !== undefined) throw lockedError();
+    const context = { ...this.#options, nodeDir: this.#nodeDir, membership: this.#membership };
+    const membership = await forceNewCluster(context, request, signal);
     await this.#untilSession(membership, signal);
-    const caller = { kind: "local" } as const;
-    const cluster = await this.manager().control.getCluster({}, { caller, signal });
+    const call = { caller: { kind: "local" }, signal } as const;
+    const joinTokenWorker = (await this.control().getCluster({}, call)).rootCa?.joinTokenWorker ?? "";
+    const { key: unlockKey } = await this.control().getUnlockKey({}, call);
     const { clusterId, nodeId } = membership.identity.info;
-    const joinTokenWorker = cluster.rootCa?.joinTokenWorker ?? "";
-    return { nodeId, clusterId, joinTokenWorker, addr: addresses.advertiseAddr };
+    return { nodeId, clusterId, joinTokenWorker, unlockKey, addr: membership.addresses.advertiseAddr };
   }
 
   async #open(
@@ -389,7 +348,11 @@ export class SwarmNode {
     parts: { readonly addresses: NodeAddresses; readonly part: ManagerServer | undefined },
     signal: AbortSignal,
   ): Promise<Membership> {
-    const membership = await Membership.open({ ...this.#options, ...parts, identity }, signal);
+    const membership = await Membership.open(
+      { ...this.#options, ...parts, identity, nodeAgent: this.#locked?.nodeAgent },
+      signal,
+    );
+    this.#locked = undefined;
     this.#membership = membership;
     return membership;
   }
@@ -415,16 +378,8 @@ export class SwarmNode {
 
   /** Rolls back a failed init or join. */
   async #rollBack(): Promise<void> {
-    const { logger, components } = this.#options;
     await this.close();
-    await components.router.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
-      logger.error("failed to stop the router after a failed join", { error: errorText(error) });
-    });
-    await components.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
-      logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
-    });
-    components.redis.use(undefined);
-    await removeClusterState(this.#options.options.stateDir);
+    await undoJoin(this.#options);
   }
 
   #untilSession({ agent }: Membership, signal: AbortSignal): Promise<void> {
@@ -438,13 +393,17 @@ export class SwarmNode {
     while (!isDone() && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS, signal);
   }
 
+  get #agent(): Agent | undefined {
+    return (this.#membership ?? this.#locked?.nodeAgent)?.agent;
+  }
+
   get #nodeDir(): string {
     return join(this.#options.options.stateDir, "node");
   }
 
-  #identityOptions(): Parameters<typeof NodeIdentity.load>[0] {
-    const { clock, random, logger } = this.#options;
-    return { dir: this.#nodeDir, clock, random, logger: logger.child("identity") };
+  #identityOptions(): IdentityOptions {
+    const { clock, lock, random, logger } = this.#options;
+    return { dir: this.#nodeDir, keyWrapper: lock, clock, random, logger: logger.child("identity") };
   }
 
   #stopOrphans(signal: AbortSignal): Promise<void> {
@@ -455,10 +414,9 @@ export class SwarmNode {
   }
 
   #requireNoCluster(): void {
-    if (this.#shutdown !== undefined)
-      throw new SwarmError("FailedPrecondition", "this node is shutting down; restart tsswarmd first");
+    if (this.#shutdown !== undefined) throw preconditionError(SHUTTING_DOWN);
     if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
-    if (this.#membership !== undefined) {
+    if (this.#agent !== undefined) {
       throw new SwarmError(
         "FailedPrecondition",
         'This node is already part of a swarm. Use "tsswarm swarm leave" to leave this swarm and join another one.',
@@ -472,7 +430,7 @@ export class SwarmNode {
     }
   }
 
-  /** Allows only one init, join or leave at a time. */
+  /** Allows only one init, join, leave or unlock at a time. */
   async #exclusively<T>(body: () => Promise<T>): Promise<T> {
     if (this.#busy)
       throw new SwarmError(

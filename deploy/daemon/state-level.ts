@@ -33,10 +33,16 @@ export async function claimStateLevel(stateDir: string): Promise<boolean> {
       `state directory ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
         "or choose another --state-dir",
     );
-  if (found !== undefined && found.needsLevel >= STATE_LEVEL) return true;
-  const level: StateLevel = { needsLevel: STATE_LEVEL, writtenBy: VERSION };
-  await writeAtomic(path, `${JSON.stringify(level)}\n`, { sync: true });
+  await raiseStateLevel(stateDir, STATE_LEVEL);
   return found !== undefined;
+}
+
+/** Keeps daemons below this level away from the directory. Call it before writing what they would misread. */
+export async function raiseStateLevel(stateDir: string, needsLevel: number): Promise<void> {
+  const path = join(stateDir, "level.json");
+  if (((await read(path))?.needsLevel ?? 0) >= needsLevel) return;
+  const level: StateLevel = { needsLevel, writtenBy: VERSION };
+  await writeAtomic(path, `${JSON.stringify(level)}\n`, { sync: true });
 }
 
 /** Returns undefined if the file is missing or a crash left it empty. */

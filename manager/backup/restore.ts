@@ -66,6 +66,7 @@ export async function restoreGroup(
       role: NodeRole.MANAGER,
       managerStatus: { addr: advertiseAddr, leader: false, reachability: ManagerStatus_Reachability.UNKNOWN },
       certExpiresAtMs: issued.notAfterMs,
+      unlockKeyGeneration: cluster.autolock?.generation,
     };
     if (known === undefined) tx.nodes.create(self);
     else tx.nodes.update(self);
@@ -91,6 +92,7 @@ export async function restoreGroup(
       caCertificatePem,
       certExpiresAtMs: issued.notAfterMs,
       joinTokenWorker,
+      unlockKey: cluster.autolock?.key ?? "",
     },
   };
 }

@@ -147,6 +147,7 @@ class NodeCa {
       certificatePem: Buffer.from(issued.certPem),
       caCertificatePem: cluster.rootCa.caCertPem,
       certExpiresAtMs: issued.notAfterMs,
+      unlockKey: subject.role === "manager" ? cluster.autolock?.key : undefined,
     };
   }
 

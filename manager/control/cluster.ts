@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
+import type { Random } from "../../proto/base/random.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
@@ -14,6 +15,8 @@ import { unlessDefault } from "../../proto/model/task/log-driver.ts";
 import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { storedRouter } from "../../proto/model/service/kept-settings.ts";
+import { storedSettings } from "../../proto/model/swarm-settings.ts";
+import { nextAutolock } from "../autolock/cluster-key.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
@@ -28,6 +31,7 @@ import { validateClusterSpec } from "./validate/node.ts";
 
 export interface ClusterDeps extends TunnelDeps {
   readonly store: Store;
+  readonly random: Random;
   /** Returns the root CA with new join tokens for these roles. */
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
 }
@@ -48,8 +52,10 @@ export async function updateCluster(
     const cluster = theCluster(tx);
     checkVersion({ found: cluster.meta.version, requested: request.version });
     const { spec, rotateWorkerToken, rotateManagerToken } = request;
+    const isOn = (spec?.autolock ?? cluster.spec.autolock) === true;
     tx.clusters.update({
       ...cluster,
+      autolock: nextAutolock(cluster.autolock, { isOn, rotate: request.rotateUnlockKey === true }, deps.random),
       spec: spec === undefined ? cluster.spec : mergeSpec(cluster.spec, spec),
       ...(request.rotateTunnelKeys === true && { tunnelKeyGeneration: nextKeyGeneration(tx) }),
       rootCa: rotateTokens(cluster.rootCa, [
@@ -79,6 +85,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
   return {
     ...mergeVolumePolicy(after, before),
     ...storedEncryption(after, before),
+    ...storedSettings(after, before),
     name: after.name || before.name,
     networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
     defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),

@@ -2,6 +2,7 @@
 
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { unlockKeyStatus } from "../autolock/cluster-key.ts";
 import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
 import { backupHandlers } from "./backups/handlers.ts";
 import type { BackupDeps } from "./backups/types.ts";
@@ -89,6 +90,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getCluster: asHandler((_request, context) => getCluster(deps, context)),
     setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
+    getUnlockKey: asHandler(() => unlockKeyStatus(store.view(), deps.members())),
     getRestore: asHandler(() => restoreStatus(store.view())),
     applyRestore: () => applyRestore(store),
 

@@ -7,7 +7,8 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
-import { KeyRing } from "../replication/storage/key-ring.ts";
+import { LockedFileError } from "../../proto/model/autolock/envelope.ts";
+import { KeyRing, type KeyRingOptions } from "../replication/storage/key-ring.ts";
 import { failureText } from "./failure.ts";
 import { SegmentFile } from "./segment-file.ts";
 
@@ -17,6 +18,7 @@ export interface HistoryDirectory {
   readonly random: Random;
   readonly logger: Logger;
   readonly raftId: number;
+  readonly lock?: KeyRingOptions["lock"];
 }
 
 export interface LoadedFile {
@@ -58,13 +60,20 @@ export async function createFile(
   return file;
 }
 
+/** Encrypts the key ring as the lock now requires. */
+export async function rewriteKeys(directory: HistoryDirectory): Promise<void> {
+  await (await list(directory)).keys.rewrite();
+  // `list` may have removed a temporary key ring.
+  await directory.disk.syncDir(directory.dir);
+}
+
 async function list(
   directory: HistoryDirectory,
 ): Promise<{ readonly keys: KeyRing; readonly files: readonly SegmentFile[] }> {
   const { disk, dir } = directory;
   await disk.makeDir(dir);
   const keys = await KeyRing.open(directory).catch(async (error: unknown) => {
-    if (!isSwarmError(error)) throw error;
+    if (!isSwarmError(error) || error instanceof LockedFileError) throw error;
     await discard(directory, `${dir}/keys.json`);
     return KeyRing.open(directory);
   });

@@ -95,6 +95,13 @@ export class HistoryStore {
     return this.#writer.flush();
   }
 
+  /** Encrypts the key ring as the lock now requires, and stops appending under the keys in it. Throws disk errors. */
+  async rewrap(): Promise<void> {
+    await this.#writer.rewriteKeys();
+    this.#recorder.cut();
+    await this.flush();
+  }
+
   /** Stop `run` and the log first. */
   close(): Promise<void> {
     this.#reader.close();

@@ -85,6 +85,14 @@ export class Recorder implements EntryListener {
     if (this.#current !== undefined && this.#current.condition !== "whole") this.#restart();
   }
 
+  /** Continues in a new segment, which gets a new key. The log must have been replayed. */
+  cut(): void {
+    const { store } = this.#options;
+    const span = this.#current?.span;
+    if (span !== undefined)
+      this.#begin(redactedState(store.view()), { index: span.lastIndex, atMs: span.toMs, isRestored: false });
+  }
+
   #add(segment: Segment, logged: LoggedEntry): void {
     const entry = redactedEntry(logged);
     segment.add(entry, logged.changes);

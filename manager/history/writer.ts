@@ -8,7 +8,7 @@ import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
 import { BLOCK_BYTES } from "./blocks.ts";
 import { failureText } from "./failure.ts";
-import { createFile } from "./directory.ts";
+import { createFile, rewriteKeys } from "./directory.ts";
 import { RESERVE_BYTES, agingClock } from "./retention.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
@@ -99,6 +99,11 @@ export class Writer {
       for (const segment of contained) await segments.remove(segment);
       await this.#expire();
     }, NEVER);
+  }
+
+  /** Throws disk errors. */
+  rewriteKeys(): Promise<void> {
+    return this.#turn.run(() => rewriteKeys(this.#options), NEVER);
   }
 
   /** Removes the oldest files to leave space for the log. Throws if that is not enough. */

@@ -12,6 +12,8 @@ import { storedEncryption } from "../../proto/model/network/encryption.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeCluster, normalizeNode } from "../../proto/model/objects.ts";
+import { storedSettings } from "../../proto/model/swarm-settings.ts";
+import { nextAutolock } from "../autolock/cluster-key.ts";
 import { Authority, createRoot } from "../ca/authority.ts";
 import { rootCaObject } from "../ca/tokens.ts";
 import { validateClusterSpec, validateNodeSpec } from "../control/validate/node.ts";
@@ -37,6 +39,8 @@ export interface BootstrapResult {
   readonly caCertificatePem: string;
   readonly certExpiresAtMs: number;
   readonly joinTokenWorker: string;
+  /** Empty if autolock is off. */
+  readonly unlockKey: string;
 }
 
 const CLUSTER_NAME = "default";
@@ -46,7 +50,7 @@ export async function bootstrap(
   request: BootstrapRequest,
 ): Promise<BootstrapResult> {
   const { store, clock, random } = deps;
-  const spec = { ...(request.spec ?? ClusterSpec.create()) };
+  const spec = { ...(request.spec ?? ClusterSpec.create()), ...storedSettings(request.spec ?? {}) };
   const nodeSpec = { ...NodeSpec.create(), role: NodeRole.MANAGER, availability: request.availability };
   validateClusterSpec(spec);
   checkNewPools(spec.addressPools);
@@ -61,6 +65,7 @@ export async function bootstrap(
     expiryMs: spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs,
   });
   const rootCa = rootCaObject(root, random);
+  const autolock = nextAutolock(undefined, { isOn: spec.autolock === true, rotate: false }, random);
   const managerStatus = {
     addr: request.advertiseAddr,
     leader: true,
@@ -81,7 +86,7 @@ export async function bootstrap(
       addressPools,
       networkIsolation,
     };
-    tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
+    tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, autolock, rootCa }));
     tx.nodes.create(
       normalizeNode({
         ...Node.create(),
@@ -89,6 +94,7 @@ export async function bootstrap(
         spec: nodeSpec,
         role: NodeRole.MANAGER,
         managerStatus,
+        unlockKeyGeneration: autolock?.generation,
         certExpiresAtMs: issued.notAfterMs,
       }),
     );
@@ -100,5 +106,6 @@ export async function bootstrap(
     caCertificatePem: root.certPem,
     certExpiresAtMs: issued.notAfterMs,
     joinTokenWorker: rootCa.joinTokenWorker,
+    unlockKey: autolock?.key ?? "",
   };
 }

@@ -14,6 +14,7 @@ import { hasRegistered } from "../../proto/model/registered.ts";
 import { APPLY_COMMAND, restoreHoldOf } from "../../proto/model/restore.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
+import { confirmUnlockKey } from "../autolock/cluster-key.ts";
 import { abandonUse } from "../ca/admission.ts";
 import { demotionProblem } from "../control/nodes/members.ts";
 import type { GroupLog } from "./group-log.ts";
@@ -44,6 +45,10 @@ export function membershipHandlers(options: MembershipOptions): Handlers<RaftMem
   return {
     join: (request, context) => join(options, request, context),
     leave: (_request, context) => leave(options, context),
+    confirmUnlockKey: async ({ generation }, { caller }) => {
+      await options.store.update((tx) => confirmUnlockKey(tx, managerOf(caller), generation));
+      return {};
+    },
   };
 }
 

@@ -35,6 +35,7 @@ export async function createClusterStorage(
 ): Promise<RaftStorage> {
   const { draft, made } = founded;
   await discardUnused(options, signal);
+  await options.lock?.create(made.unlockKey);
   const self = { nodeId: made.nodeId, addr: options.advertiseAddr };
   return createGroup(storageOptions(options), { draft, self, clusterId: made.clusterId }, signal);
 }
@@ -83,9 +84,10 @@ export async function openForcedStorage(options: GroupManagerOptions, signal: Ab
 }
 
 export function storageOptions(options: GroupManagerOptions): RaftStorageOptions {
-  const { disk = nodeDisk, logger, random, segmentBytes, stateDir } = options;
+  const { disk = nodeDisk, lock, logger, random, segmentBytes, stateDir } = options;
   return {
     disk,
+    lock,
     random,
     dir: join(stateDir, "manager"),
     logger: logger.child("log"),

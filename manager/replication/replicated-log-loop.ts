@@ -239,6 +239,10 @@ export class ReplicatedLogLoop {
     void Promise.resolve().then(() => this.#turn());
   }
 
+  requestSnapshot(): void {
+    this.guard(() => this.#snapshots.want());
+  }
+
   /** Cancels outgoing snapshots after this node has lost leadership. */
   cancelSending(): void {
     this.#snapshots.cancelSending();

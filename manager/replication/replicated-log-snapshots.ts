@@ -65,7 +65,7 @@ export class Snapshots {
     this.#triedIndex = options.newest?.index ?? 0;
   }
 
-  /** Requests a new snapshot for a peer. The core retries once there is one. */
+  /** Requests a new snapshot. If it is for a peer, the core retries once there is one. */
   want(): void {
     this.#isWanted = true;
   }

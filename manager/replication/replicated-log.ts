@@ -135,6 +135,11 @@ export class ReplicatedLog implements Proposer {
     return this.#loop.applied.index;
   }
 
+  /** Takes a snapshot soon, unless the latest one holds every applied entry. */
+  requestSnapshot(): void {
+    this.#loop.requestSnapshot();
+  }
+
   get commitTimes(): Proposals["commitTimes"] {
     return this.#proposals.commitTimes;
   }

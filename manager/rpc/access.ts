@@ -69,6 +69,7 @@ export const ACCESS: AccessTable = {
   raftMembership: {
     join: MANAGERS,
     leave: MANAGERS,
+    confirmUnlockKey: MANAGERS,
   },
   historySegments: {
     fetch: MANAGERS,

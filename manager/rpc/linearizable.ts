@@ -32,6 +32,7 @@ type Unary = Exclude<keyof ClusterControl, Streamed>;
 /** The read-only calls. */
 export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
+  "getUnlockKey",
   "getRestore",
   "getFailover",
   "listNodes",

@@ -197,6 +197,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: normalizeCluster,
     lookups: {},
     secrets: {
+      "autolock.key": "never shown",
       "rootCa.caKeyPem": "never shown",
       "rootCa.joinTokenWorker": "shown to operators",
       "rootCa.joinTokenManager": "shown to operators",

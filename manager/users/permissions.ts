@@ -6,6 +6,7 @@ import type { Permissions } from "../../proto/model/users/permissions.ts";
 export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getCluster: "view",
   updateCluster: "admin",
+  getUnlockKey: "admin",
   getRestore: "admin",
   applyRestore: "admin",
   createUser: "admin",

@@ -1,6 +1,7 @@
 // Lists the features added to stored objects since the first release. The store checks every write
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
+import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { TUNNEL_FEATURES } from "./network/features.ts";
 import { VOLUME_FEATURES } from "./volume/features.ts";
@@ -343,6 +344,7 @@ export const FEATURES: readonly Feature[] = [
   ...ISOLATION_SETTINGS,
   USER_NAMESPACE_SUPPORT,
   ...ROUTE_FEATURES,
+  ...AUTOLOCK_FEATURES,
 ];
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);

@@ -160,7 +160,7 @@ test("rejects bad requests with an error message", async () => {
     ["GET /services/nosuch/logs?stdout=1", undefined, /^404/],
     [`GET /tasks?${filtersQuery({ colour: ["red"] })}`, undefined, /^400 invalid filter 'colour'/],
     ["POST /nodes/m1/update?version=1", { Availability: "active" }, /^400 invalid Role/],
-    ["POST /swarm/update?version=1", { EncryptionConfig: { AutoLockManagers: true } }, /^501 autolock/],
+    ["POST /swarm/update?version=1", { CAConfig: { ExternalCAs: [{}] } }, /^501 .*CA/],
     [`POST /images/prune?${filtersQuery({ dangling: ["maybe"] })}`, undefined, /^400 invalid filter 'dangling/],
     ["POST /images/load", Buffer.from("no archive"), /^400 .*invalid tar archive/],
     [`GET /images/${DEMO}/json?platform=linux/s390x`, undefined, /^404 .*not for linux\/s390x/],

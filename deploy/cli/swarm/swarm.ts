@@ -10,6 +10,9 @@ import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { addAcmeOff, changeAcme, readAcme } from "./acme.ts";
+import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
+import { addAutolockCommands, reportAutolock, unlockKeyText } from "./autolock.ts";
+import { checkRaftFlags } from "./raft-flags.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
 import { checkEncryptionFlags, untilEncryptionApplied } from "./encryption.ts";
 import { addTunnelKey } from "./tunnel-key.ts";
@@ -94,6 +97,8 @@ export function addSwarm(command: Command, context: Context): void {
       await checkEncryptionFlags(context, options);
       await checkDefaultLogFlags(context, options);
       await checkRouterFlags(context, options);
+      await checkRaftFlags(context, options);
+      if (options.autolock === true) await checkDaemonSupports(context, AUTOLOCK);
       const made = await local.swarmInit(
         {
           listenAddr,
@@ -111,7 +116,9 @@ export function addSwarm(command: Command, context: Context): void {
         context,
         "To add a manager to this swarm, run 'tsswarm swarm join-token manager' and follow the instructions.\n",
       );
-      const { addressNote = "" } = made;
+      const { addressNote = "", unlockKey = "" } = made;
+      const changesLock = forceNewCluster && options.autolock !== undefined;
+      if (unlockKey !== "" && !changesLock) print(context, unlockKeyText(unlockKey));
       if (addressNote !== "") warn(context, addressNote);
       if (made.kernelWarning !== undefined) warn(context, `WARNING: ${made.kernelWarning}`);
       // A cluster created from existing state retains its settings, so these are applied separately.
@@ -125,6 +132,13 @@ export function addSwarm(command: Command, context: Context): void {
       if (forceNewCluster && defaultLogDriver !== undefined)
         await changeSettings(context, { defaultLogDriver, defaultLogOpt });
       if (forceNewCluster && hasPoolFlags(options)) await changeSettings(context, poolFlagsOf(options));
+      const { autolock, maxSnapshots, snapshotInterval } = options;
+      if (forceNewCluster && maxSnapshots !== undefined) await changeSettings(context, { maxSnapshots });
+      if (forceNewCluster && snapshotInterval !== undefined) await changeSettings(context, { snapshotInterval });
+      if (changesLock) {
+        await changeSettings(context, { autolock: autolock === true });
+        await reportAutolock(context);
+      }
       const routerFlags = routerFlagsOf(options);
       if (forceNewCluster && routerFlags !== undefined) await changeSettings(context, routerFlags);
       await changeAcme(context, acme);
@@ -162,6 +176,7 @@ export function addSwarm(command: Command, context: Context): void {
 
   addJoinToken(command, context);
   addTokenCommands(command, context);
+  addAutolockCommands(command, context);
   addTunnelKey(command, context);
 
   const update = addAcmeOff(addSettings(command.command("update").description("Update the swarm")));

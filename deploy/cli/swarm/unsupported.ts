@@ -2,16 +2,13 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { NO_CA, NO_LOCK, SNAPSHOTS } from "../../docker/json/swarm/unsupported.ts";
+import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 
 /** Flags of `init` and `update`. */
 export const UNSUPPORTED_SETTINGS: Readonly<Record<string, string>> = {
-  "--autolock": NO_LOCK,
   "--external-ca <value>": NO_CA,
-  "--max-snapshots <value>": SNAPSHOTS,
-  "--snapshot-interval <value>": SNAPSHOTS,
 };
-const UNSUPPORTED_COMMANDS: Readonly<Record<string, string>> = { ca: NO_CA, unlock: NO_LOCK, "unlock-key": NO_LOCK };
+const UNSUPPORTED_COMMANDS: Readonly<Record<string, string>> = { ca: NO_CA };
 
 export function addUnsupportedCommands(command: Command): void {
   for (const [name, why] of Object.entries(UNSUPPORTED_COMMANDS))

@@ -9,6 +9,9 @@ import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
+import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
+import { reportAutolock } from "./autolock.ts";
+import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
 import {
   type EncryptionOptions,
   addEncryptionFlags,
@@ -40,6 +43,8 @@ export function addSettings(command: Command): Command {
     help: "Make tasks reachable only through their networks and published ports (default true in new clusters)",
   });
   addEncryptionFlags(command);
+  addSwitch(command, { flag: "--autolock", help: "Require an unlock key to start a stopped manager" });
+  addRaftFlags(command);
   addDefaultLogFlags(command);
   addRouterFlags(command);
   addAcmeFlags(command);
@@ -66,7 +71,16 @@ export function addSettings(command: Command): Command {
 }
 
 export interface SwarmUpdateOptions
-  extends RouterOptions, AcmeOptions, WebhookOptions, RedisOptions, PoolOptions, DefaultLogOptions, EncryptionOptions {
+  extends
+    RaftOptions,
+    RouterOptions,
+    AcmeOptions,
+    WebhookOptions,
+    RedisOptions,
+    PoolOptions,
+    DefaultLogOptions,
+    EncryptionOptions {
+  readonly autolock?: boolean;
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -87,6 +101,9 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     addressPools: changedPools(spec, poolRequestOf(options)),
     defaultLog: defaultLogOf(options) ?? spec.defaultLog,
     router: changedRouter(spec.router, options),
+    raft: changedRaft(spec.raft, options),
+    // An older leader rejects the field, even if it is false.
+    autolock: options.autolock === false && spec.autolock !== true ? undefined : (options.autolock ?? spec.autolock),
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
     ...(dispatcherHeartbeat === undefined ? {} : { heartbeatPeriodMs: parseDuration(dispatcherHeartbeat) }),
     ...(taskHistoryLimit === undefined ? {} : { taskHistoryLimit: historyLimit(taskHistoryLimit) }),
@@ -111,6 +128,8 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   await checkEncryptionFlags(context, options);
   await checkDefaultLogFlags(context, options);
   await checkRouterFlags(context, options);
+  await checkRaftFlags(context, options);
+  if (options.autolock === true) await checkDaemonSupports(context, AUTOLOCK);
   const webhooks = await readWebhooks(context, options);
   const acme = await readAcme(context, options);
   const control = await context.control();
@@ -136,9 +155,11 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     await changeWebhooks(context, webhooks);
   } catch (error) {
     if (applied.length > 0) warn(context, `Swarm updated in part: ${applied.join(", ")} took effect.`);
+    if (options.autolock === true && applied.includes("--autolock")) await reportAutolock(context);
     throw error;
   }
   print(context, "Swarm updated.");
+  if (options.autolock !== undefined) await reportAutolock(context);
   await untilEncryptionApplied(context, options);
   await untilRouterFlagsApplied(context, options);
   if (dashboardRoute !== undefined && dashboardRoute !== "none")

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
-import { LOCAL_NODE_STATES, hostInfoJson, membershipJson } from "../../docker/json/info.ts";
+import { hostInfoJson, localNodeState, membershipJson } from "../../docker/json/info.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
@@ -84,7 +84,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
     info.state === InfoResponse_LocalNodeState.INACTIVE
       ? [["Swarm", "inactive"]]
       : [
-          ["Swarm", LOCAL_NODE_STATES[info.state]],
+          ["Swarm", localNodeState(info)],
           [
             "Cluster",
             [

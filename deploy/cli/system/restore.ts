@@ -8,6 +8,7 @@ import { RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
 import { type Context, print, warn } from "../context.ts";
+import { unlockKeyText } from "../swarm/autolock.ts";
 import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
 import { addLocationFlags } from "../volume/backups/location.ts";
 import { readBackup } from "./backup-file.ts";
@@ -89,8 +90,11 @@ async function restore(context: Context, file: string | undefined, options: Opti
   const isHeld = !header.apply && hasStatus;
   if (!header.apply && !isHeld)
     warn(context, `WARNING: this daemon runs ${version}, which removes the tasks that differ from the backup at once.`);
-  for await (const restored of local.restoreCluster(backup, { signal: context.signal }))
-    print(context, `Swarm restored: current node (${restored.nodeId}) is now its manager, at ${restored.addr}.`);
+  for await (const restored of local.restoreCluster(backup, { signal: context.signal })) {
+    const { addr, nodeId, unlockKey = "" } = restored;
+    print(context, `Swarm restored: current node (${nodeId}) is now its manager, at ${addr}.`);
+    if (unlockKey !== "") print(context, unlockKeyText(unlockKey));
+  }
   await warnOfEmptySecrets(context);
   if (hasStatus)
     warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal: context.signal }));

@@ -10,6 +10,7 @@ import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
+import { swarmSettingsJson } from "../../docker/json/swarm/swarm-settings.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
 import { routerJson, routerSections } from "./router-settings.ts";
@@ -74,6 +75,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
     ],
     ["Dispatcher", [["Heartbeat Period", printDuration(settings.heartbeatPeriodMs)]]],
     ["CA Configuration", [["Expiry Duration", printDuration(settings.nodeCertExpiryMs)]]],
+    ["Autolock Managers", String(spec.autolock === true)],
     ...routerSections(spec.router),
     ...(spec.acme === undefined ? [] : [acmeSection(spec.acme)]),
   ];
@@ -84,6 +86,7 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
   const settings = effectiveSettings(spec);
   return {
     Name: spec.name,
+    ...swarmSettingsJson(spec),
     Orchestration: {
       TaskHistoryRetentionLimit: settings.taskHistoryLimit,
       TaskHistoryBytes: settings.taskHistoryBytes,

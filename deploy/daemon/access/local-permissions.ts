@@ -9,6 +9,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   swarmInit: "admin",
   swarmJoin: "admin",
   swarmLeave: "admin",
+  swarmUnlock: "admin",
   shutdown: "admin",
   readAudit: "admin",
   createDashboardLink: "view",

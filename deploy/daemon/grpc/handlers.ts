@@ -66,6 +66,10 @@ export function localHandlers(
       await node.leave({ force }, signal);
       return {};
     },
+    swarmUnlock: async ({ key }, { signal }) => {
+      await node.unlock(key, signal);
+      return {};
+    },
     shutdown: async () => {
       await node.shutDown();
       return {};

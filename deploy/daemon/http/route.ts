@@ -25,7 +25,7 @@ export interface Backend {
   readonly gate: Gate;
   readonly components: AgentComponents;
   /** Does no I/O. */
-  readonly role: () => "none" | "worker" | "manager";
+  readonly role: () => "none" | "worker" | "manager" | "locked";
   /** Undefined on a node that is not a manager. */
   readonly manager: () => (EventSource & { readonly nodeId: string }) | undefined;
   /** Serves another connection to this API. */

@@ -9,6 +9,7 @@ import { InfoResponse, InfoResponse_LocalNodeState, type ManagerInfo } from "../
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { VERSION } from "../../version.ts";
 import { splitHostPort } from "../addresses.ts";
+import type { LockedNode } from "../autolock/start-locked.ts";
 import type { Membership } from "../membership.ts";
 
 /** Limits the wait when the cluster has no leader. */
@@ -19,6 +20,7 @@ export async function nodeInfo(node: {
   readonly clock: Clock;
   readonly stateDir: string;
   readonly membership: Membership | undefined;
+  readonly locked: LockedNode | undefined;
   /** Why the node could not resume its membership. Empty if there is no problem. */
   readonly startError: string;
 }): Promise<InfoResponse> {
@@ -33,8 +35,21 @@ export async function nodeInfo(node: {
     cgroupVersion: openCgroups().version,
     version: VERSION,
   };
+  const { ERROR, INACTIVE } = InfoResponse_LocalNodeState;
+  if (node.locked !== undefined) {
+    const { addresses, clusterId, message, nodeId } = node.locked;
+    const { advertiseAddr } = addresses;
+    return InfoResponse.create({
+      ...common,
+      state: ERROR,
+      locked: true,
+      error: message,
+      nodeId,
+      clusterId,
+      advertiseAddr,
+    });
+  }
   if (membership === undefined) {
-    const { ERROR, INACTIVE } = InfoResponse_LocalNodeState;
     return InfoResponse.create({ ...common, state: startError === "" ? INACTIVE : ERROR, error: startError });
   }
   const { addresses, agent, identity, manager, problem } = membership;

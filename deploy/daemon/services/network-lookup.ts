@@ -21,7 +21,7 @@ export interface NetworkServiceDeps {
   /** Throws on a node that is not a manager. */
   readonly control: Handlers<typeof ControlService>;
   readonly components: AgentComponents;
-  readonly role: () => "none" | "worker" | "manager";
+  readonly role: () => "none" | "worker" | "manager" | "locked";
   readonly clock: Clock;
 }
 

@@ -4,12 +4,16 @@
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { JsonObject } from "./value.ts";
 
-export const LOCAL_NODE_STATES: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
+const LOCAL_NODE_STATES: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
   [InfoResponse_LocalNodeState.INACTIVE]: "inactive",
   [InfoResponse_LocalNodeState.PENDING]: "pending",
   [InfoResponse_LocalNodeState.ACTIVE]: "active",
   [InfoResponse_LocalNodeState.ERROR]: "error",
 };
+
+export function localNodeState({ locked, state }: InfoResponse): string {
+  return locked === true ? "locked" : LOCAL_NODE_STATES[state];
+}
 
 export function hostInfoJson({ defaultAddressPools: pools, description, images, stateDir }: InfoResponse): JsonObject {
   const { hostname = "", kernelVersion = "", resources } = description ?? {};
@@ -29,7 +33,7 @@ export function membershipJson(node: InfoResponse): JsonObject {
   return {
     NodeID: node.nodeId,
     NodeAddr: node.nodeAddr,
-    LocalNodeState: LOCAL_NODE_STATES[node.state],
+    LocalNodeState: localNodeState(node),
     ControlAvailable: node.isManager,
     Error: node.error,
   };

@@ -11,6 +11,7 @@ import {
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { checkAcme } from "../../../proto/model/routes/acme.ts";
+import { RAFT_FIELDS } from "../../../proto/model/swarm-settings.ts";
 import { checkDefaultLog } from "./log.ts";
 import { checkPools } from "./pools.ts";
 import { checkRouter } from "./routes.ts";
@@ -47,6 +48,9 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   const { EMPTY, WAIT } = VolumePolicy;
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
   checkDefaultLog({ path: "default_log", value: spec.defaultLog });
+  checkLabels({ path: "labels", value: spec.labels?.values ?? {} });
+  for (const field of RAFT_FIELDS)
+    checkNumber({ path: `raft.${field}`, value: spec.raft?.[field] ?? 0 }, { min: 0, max: Number.MAX_SAFE_INTEGER });
   checkRouter(spec.router);
   if (spec.acme !== undefined) checkAcme(spec.acme);
   checkPools({ path: "address_pools", value: spec.addressPools });

@@ -1,10 +1,13 @@
 // The keys that encrypt a manager's log and snapshots, stored beside them in one file with mode 0600. Each time the log
 // is opened for writing, a new key is made durable before use. A single key would reuse nonces, because torn records
 // are overwritten with the same sequence and a restored backup repeats sequences. Unused keys are dropped.
+// While autolock is on, the file is encrypted.
 
 import type { Disk } from "../../../proto/base/disk.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import type { DiskLock } from "../../../proto/model/autolock/disk-lock.ts";
+import { LockedFileError, isEnvelope } from "../../../proto/model/autolock/envelope.ts";
 import { KEY_BYTES, NONCE_PREFIX_BYTES, type EncryptionKey, secretKey } from "./encryption.ts";
 import { damagedLogError } from "./wal-errors.ts";
 
@@ -17,6 +20,7 @@ export interface KeyRingOptions {
   /** The manager's state directory. */
   readonly dir: string;
   readonly random: Random;
+  readonly lock?: DiskLock | undefined;
 }
 
 export class KeyRing {
@@ -26,18 +30,21 @@ export class KeyRing {
   /** The key that was created since the log was opened. */
   #current: Promise<EncryptionKey> | undefined;
   readonly #used: Set<number> = new Set<number>();
+  /** Keys with lower ids are retired. */
+  #firstLiveId = 0;
 
   private constructor(options: KeyRingOptions, keys: readonly EncryptionKey[] | undefined) {
     this.#options = options;
     this.#keys = keys;
   }
 
-  /** Throws FailedPrecondition if the file exists but cannot be parsed. */
+  /** Throws LockedFileError if the file cannot be decrypted, and another FailedPrecondition if it is corrupt. */
   static async open(options: KeyRingOptions): Promise<KeyRing> {
     const path = keysPath(options.dir);
     const text = await readText(options.disk, path);
     if (text === undefined) return new KeyRing(options, undefined);
-    const keys = decodeKeys(text);
+    if (options.lock === undefined && isEnvelope(text)) throw new LockedFileError(path);
+    const keys = decodeKeys(options.lock === undefined ? text : (options.lock.unwrap(text, path) ?? ""));
     if (keys === undefined) throw damagedLogError({ path, detail: "it does not hold the log's encryption keys" });
     return new KeyRing(options, keys);
   }
@@ -66,6 +73,31 @@ export class KeyRing {
     return this.#current;
   }
 
+  /** Switches to a new key and retires the others. `retire`, `dropRetired` and `rewrite` must not overlap. */
+  async retire(): Promise<void> {
+    // Once `current` has resolved, it writes no more.
+    await this.current();
+    const made = await this.#make();
+    this.#current = Promise.resolve(made);
+    this.#firstLiveId = made.id;
+  }
+
+  isRetired(id: number): boolean {
+    return id < this.#firstLiveId;
+  }
+
+  /** Call it once no file uses a retired key. */
+  async dropRetired(): Promise<void> {
+    const keys = (this.#keys ?? []).filter(({ id }) => !this.isRetired(id));
+    await this.#write(keys);
+    this.#keys = keys;
+  }
+
+  /** Writes the file again, encrypted as the lock now requires. */
+  async rewrite(): Promise<void> {
+    if (this.#keys !== undefined) await this.#write(this.#keys);
+  }
+
   async #make(): Promise<EncryptionKey> {
     const { random } = this.#options;
     const before = this.#keys ?? [];
@@ -77,18 +109,20 @@ export class KeyRing {
     const keys = [...before.filter((each) => this.#used.has(each.id)), made];
     await this.#write(keys);
     this.#keys = keys;
+    this.#used.add(made.id);
     return made;
   }
 
   async #write(keys: readonly EncryptionKey[]): Promise<void> {
-    const { disk, dir } = this.#options;
+    const { disk, dir, lock } = this.#options;
+    const text = lock?.wrap(encodeKeys(keys)) ?? encodeKeys(keys);
     const path = keysPath(dir);
     const draft = `${path}.tmp`;
     await disk.makeDir(dir);
     await disk.remove(draft);
     const file = await disk.open(draft, "create");
     try {
-      await file.write(Buffer.from(encodeKeys(keys)), 0);
+      await file.write(Buffer.from(text), 0);
       await file.sync();
     } finally {
       await file.close();

@@ -22,7 +22,7 @@ import { type StorageMeta, encodeBatch, encodeHead, encodeInstalled } from "./pa
 import { splitWork } from "./raft-storage-batch.ts";
 import { LogReplay, entriesProblem, hardProblem } from "./raft-storage-replay.ts";
 import { RecordType } from "./record.ts";
-import { KeyRing } from "./key-ring.ts";
+import { KeyRing, type KeyRingOptions } from "./key-ring.ts";
 import type { SnapshotMeta } from "./snapshot-file.ts";
 import { type LoadedSnapshot, type SnapshotFile, SnapshotDirectory } from "./snapshot-directory.ts";
 import { type AppendResult, SEGMENT_BYTES, Wal, type WalHead, type WalOptions, type WalWrite } from "./wal.ts";
@@ -43,6 +43,7 @@ export interface RaftStorageOptions {
   readonly logger: Logger;
   /** Generates keys, so it must be cryptographically secure in production. */
   readonly random: Random;
+  readonly lock?: KeyRingOptions["lock"];
   /** Defaults to 16 MiB. */
   readonly segmentBytes?: number;
   /** Trailing entries that are retained even if a snapshot covers them. Defaults to 500. */
@@ -66,6 +67,7 @@ export interface FirstState {
 }
 
 interface Parts {
+  readonly keys: KeyRing;
   readonly snapshotDir: SnapshotDirectory;
   readonly replay: LogReplay;
 }
@@ -74,16 +76,18 @@ export class RaftStorage implements LogReader {
   readonly meta: StorageMeta;
   readonly #options: RaftStorageOptions;
   readonly #memory: MemoryStorage;
+  readonly #keys: KeyRing;
   readonly #snapshotDir: SnapshotDirectory;
   #wal: Wal | undefined;
   #hard: HardState;
   #newest: SnapshotMeta | undefined;
   /** The snapshot that was read at startup, cached until its first use. */
   #loaded: LoadedSnapshot | undefined;
-  /** Serializes local snapshots and the compaction that follows them. Never rejects. */
+  /** Serializes local snapshots, the compaction that follows them, and key changes. Never rejects. */
   #saving: Promise<unknown> = Promise.resolve();
 
-  private constructor(options: RaftStorageOptions, { snapshotDir, replay }: Parts) {
+  private constructor(options: RaftStorageOptions, { keys, snapshotDir, replay }: Parts) {
+    this.#keys = keys;
     this.#options = options;
     this.#snapshotDir = snapshotDir;
     this.#memory = replay.memory;
@@ -114,7 +118,7 @@ export class RaftStorage implements LogReader {
     const onEnd = async (): Promise<void> => {
       const detail = replay.problem();
       if (detail !== undefined) throw damagedLogError({ path: walOptions.dir, detail });
-      storage = new RaftStorage(options, { snapshotDir, replay });
+      storage = new RaftStorage(options, { keys, snapshotDir, replay });
       await storage.#loadNewest(walOptions.dir);
     };
     const wal = await Wal.open(
@@ -222,9 +226,32 @@ export class RaftStorage implements LogReader {
    * nothing if a newer snapshot was installed meanwhile. On a disk error it throws and changes nothing.
    */
   saveSnapshot(meta: SnapshotMeta, pieces: Iterable<Uint8Array>): Promise<void> {
-    const saved = this.#saving.then(() => this.#save(meta, pieces));
-    this.#saving = Promise.allSettled([saved]);
-    return saved;
+    return this.#inTurn(() => this.#save(meta, pieces));
+  }
+
+  /** Encrypts everything from now on with a new key. */
+  retireKeys(): Promise<void> {
+    return this.#inTurn(() => this.#keys.retire());
+  }
+
+  /**
+   * Removes the files under retired keys, and then those keys. Returns false while some are needed, which is until a
+   * snapshot covers an entry that was appended after `retireKeys`.
+   */
+  dropRetired(): Promise<boolean> {
+    return this.#inTurn(async () => {
+      if (!this.#snapshotDir.isNewestLive) return false;
+      await this.#log.dropThrough(this.snapshotIndex);
+      if (this.#log.hasRetired || !(await this.#snapshotDir.dropRetired())) return false;
+      await this.#keys.dropRetired();
+      return true;
+    });
+  }
+
+  #inTurn<T>(action: () => Promise<T>): Promise<T> {
+    const done = this.#saving.then(action);
+    this.#saving = Promise.allSettled([done]);
+    return done;
   }
 
   /** Yields a stored snapshot in chunks of at most 256 KiB. Throws NotFound if it has been removed. */

@@ -19,6 +19,8 @@ const WAITING_MAX = 2;
 export interface SnapshotFile extends LogPosition {
   readonly path: string;
   readonly isReceived: boolean;
+  /** Known only for files that were written since the log was opened. */
+  readonly keyId?: number;
 }
 
 export interface LoadedSnapshot {
@@ -132,7 +134,7 @@ export class SnapshotDirectory {
       await writeSnapshot({ disk, path: draft, key, random }, { meta, pieces: from.pieces, signal: from.signal });
       await disk.rename({ from: draft, to: path });
       await disk.syncDir(dir);
-      const file: SnapshotFile = { index, term, path, isReceived: from.isReceived };
+      const file: SnapshotFile = { index, term, path, isReceived: from.isReceived, keyId: key.id };
       if (from.isReceived)
         this.#waiting = [...this.#waiting.filter((each) => each.path !== path), file].slice(-WAITING_MAX);
       return file;
@@ -163,6 +165,33 @@ export class SnapshotDirectory {
   install(file: SnapshotFile): void {
     this.#usable = [file];
     this.#waiting = this.#waiting.filter((each) => each.index > file.index);
+  }
+
+  /** Whether the latest snapshot is under a key that is not retired. */
+  get isNewestLive(): boolean {
+    const newest = this.#usable.at(-1);
+    return newest !== undefined && this.#isLive(newest);
+  }
+
+  /** Removes the snapshots under retired keys, unless the latest is one. Returns whether all are gone. */
+  async dropRetired(): Promise<boolean> {
+    const { disk, dir } = this.#options;
+    if (!this.isNewestLive) return false;
+    const newest = this.#usable.at(-1)?.index ?? 0;
+    this.#usable = this.#usable.filter((file) => this.#isLive(file));
+    this.#waiting = this.#waiting.filter((file) => file.index > newest);
+    await this.tidy();
+    // An earlier removal may not be durable yet.
+    await disk.syncDir(dir);
+    if (this.#writing.size > 0) return false;
+    const names = await this.#names();
+    const live = [...this.#usable, ...this.#waiting].filter((file) => this.#isLive(file)).map(({ path }) => path);
+    for (const name of names) if (name.endsWith(".snap") && !live.includes(`${dir}/${name}`)) return false;
+    return true;
+  }
+
+  #isLive({ keyId = 0 }: SnapshotFile): boolean {
+    return !this.#options.keys.isRetired(keyId);
   }
 
   /** Removes snapshots that are not usable, waiting or being written. */

@@ -76,6 +76,8 @@ export class Wal {
   #busy = false;
   /** The key for new records, once it is durable. */
   #sealKey: EncryptionKey | undefined;
+  /** The key that each segment was started with. A segment from before the log was opened is absent. */
+  readonly #firstKeyIds = new WeakMap<ReplayedSegment, number>();
   #failure: SwarmError | undefined;
 
   private constructor(
@@ -180,10 +182,12 @@ export class Wal {
     this.#busy = true;
     try {
       // With the key cached, nothing is awaited before the write, so other pending work cannot delay it.
-      const key = this.#sealKey ?? (await this.#key());
+      const cached = this.#sealKey;
+      const key = cached === undefined || this.#options.keys.isRetired(cached.id) ? await this.#key() : cached;
       if ("kind" in key) return key;
       this.#sealKey = key;
-      if (this.#mustRoll || this.#offset + encryptedRecordBytes(write.payload) > this.#options.segmentBytes) {
+      const isFull = this.#offset + encryptedRecordBytes(write.payload) > this.#options.segmentBytes;
+      if (this.#mustRoll || isFull || this.#isRetired(this.#current())) {
         const rolled = await this.#roll(key);
         if (rolled.kind === "full") return rolled;
       }
@@ -209,6 +213,15 @@ export class Wal {
       }
       this.#segments.shift();
     }
+  }
+
+  /** Whether a segment may hold records under a retired key. The first append after `retire` starts a new one. */
+  get hasRetired(): boolean {
+    return this.#segments.some((segment) => this.#isRetired(segment));
+  }
+
+  #isRetired(segment: ReplayedSegment): boolean {
+    return this.#options.keys.isRetired(this.#firstKeyIds.get(segment) ?? 0);
   }
 
   /** Closes the files. No append may be in progress. */
@@ -316,6 +329,7 @@ export class Wal {
     this.#offset = header.length;
     this.#advance(chain);
     this.#segments.push({ file: { ...position, path }, top: 0 });
+    this.#firstKeyIds.set(this.#current(), key.id);
     await Promise.allSettled([old.close()]);
     this.#beginSpare();
     return { kind: "durable" };

@@ -8,7 +8,17 @@ import { addressPools } from "./specs.ts";
 
 export const visibleInfo: Mask<InfoResponse> = maskOf<InfoResponse>()(
   [
-    ...(["state", "error", "version", "nodeId", "nodeAddr", "advertiseAddr", "clusterId", "isManager"] as const),
+    ...([
+      "state",
+      "locked",
+      "error",
+      "version",
+      "nodeId",
+      "nodeAddr",
+      "advertiseAddr",
+      "clusterId",
+      "isManager",
+    ] as const),
     ...(["managers", "managerCount", "nodeCount", "containersRunning", "images", "stateDir", "cgroupVersion"] as const),
     "strictChecks",
   ],

@@ -1,5 +1,6 @@
 // What viewers see of the stored objects other than services and tasks.
 
+import type { Autolock } from "../../../proto/gen/autolock.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
@@ -14,6 +15,7 @@ export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "crea
 export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel", "tunnelKeyGeneration"], {
   meta,
   spec: clusterSpec,
+  autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
   rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest"], {
     caKeyPem: () => new Uint8Array(0),
     joinTokenWorker: () => HIDDEN,
@@ -42,7 +44,7 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
 );
 
 export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
-  ["id", "role", "certExpiresAtMs", "ingressAddresses", "tunnelKeyGeneration"],
+  ["id", "role", "certExpiresAtMs", "ingressAddresses", "unlockKeyGeneration", "tunnelKeyGeneration"],
   {
     meta,
     spec: nodeSpec,

@@ -107,8 +107,25 @@ export const addressPools: Mask<readonly Specs.AddressPool[]> = each(maskOf<Spec
 export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
   [
     ...(["name", "taskHistoryLimit", "taskHistoryBytes", "taskHistoryAgeMs", "heartbeatPeriodMs"] as const),
-    ...(["nodeCertExpiryMs", "nodePruneAfterMs", "dataPathPort", "onVolumeUnavailable", "networkIsolation"] as const),
+    ...([
+      "nodeCertExpiryMs",
+      "nodePruneAfterMs",
+      "dataPathPort",
+      "onVolumeUnavailable",
+      "networkIsolation",
+      "autolock",
+    ] as const),
     ...(["encryptDataPath", "tunnelPort"] as const),
   ],
-  { addressPools, defaultLog: logConfig, router: routerConfig, acme: acmeConfig },
+  {
+    addressPools,
+    defaultLog: logConfig,
+    router: routerConfig,
+    acme: acmeConfig,
+    labels: maskOf<Specs.SwarmLabels>()(["values"], {}),
+    raft: maskOf<Specs.RaftSettings>()(
+      ["snapshotInterval", "keepOldSnapshots", "logEntriesForSlowFollowers", "electionTick", "heartbeatTick"],
+      {},
+    ),
+  },
 );

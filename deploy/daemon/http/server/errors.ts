@@ -30,7 +30,8 @@ const STATUS: Readonly<Record<ErrorCode, number>> = {
 };
 
 /** Clients rely on 503 to detect that the node has the wrong swarm state for the request. */
-const WRONG_NODE = /^This node is (not a swarm manager|not part of a swarm|already part of a swarm)/;
+const WRONG_NODE =
+  /^(This node is (not a swarm manager|not part of a swarm|already part of a swarm)|Swarm is encrypted)/;
 
 export function statusOf(error: unknown): number {
   if (error instanceof HttpError) return error.status;

@@ -8,34 +8,27 @@ import { effectivePools } from "../../../../proto/model/network/pools.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { unlessDefault } from "../../../../proto/model/task/log-driver.ts";
 import { metaFields } from "../../../docker/json/objects.ts";
+import { swarmSettingsJson } from "../../../docker/json/swarm/swarm-settings.ts";
 import { type Json, compact } from "../../../docker/json/value.ts";
-
-/** The managers' Raft settings, which are not configurable. */
-export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
-  SnapshotInterval: 10_000,
-  KeepOldSnapshots: 1,
-  LogEntriesForSlowFollowers: 500,
-  ElectionTick: 10,
-  HeartbeatTick: 1,
-};
 
 /** Omits the join tokens. */
 export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
   const { id, meta, spec } = normalizeCluster(cluster);
   const pools = effectivePools(spec);
   const log = unlessDefault(spec.defaultLog);
+  const { EncryptionConfig, Labels, Raft } = swarmSettingsJson(spec);
   return {
     ID: id,
     ...metaFields(meta),
     Spec: {
       Name: spec.name,
-      Labels: {},
+      Labels,
       Orchestration: { TaskHistoryRetentionLimit: spec.taskHistoryLimit ?? DEFAULTS.taskHistoryLimit },
-      Raft: RAFT_SETTINGS,
+      Raft,
       Dispatcher: { HeartbeatPeriod: (spec.heartbeatPeriodMs ?? DEFAULTS.heartbeatPeriodMs) * NS_PER_MS },
       CAConfig: { NodeCertExpiry: (spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs) * NS_PER_MS },
       TaskDefaults: log === undefined ? {} : { LogDriver: { Name: log.driver, ...compact({ Options: log.options }) } },
-      EncryptionConfig: { AutoLockManagers: false },
+      EncryptionConfig,
     },
     TLSInfo: tlsInfoJson(cluster),
     RootRotationInProgress: false,

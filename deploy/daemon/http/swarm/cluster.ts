@@ -5,35 +5,40 @@ import { ClusterSpec } from "../../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
-import { NO_CA, NO_LOCK, SNAPSHOTS } from "../../../docker/json/swarm/unsupported.ts";
+import { NO_CA } from "../../../docker/json/swarm/unsupported.ts";
 import { readAvailability, readClusterSpec, readPools } from "../../../docker/json/swarm/read-cluster.ts";
 import { UINT32 } from "../../../docker/json/swarm/read-values.ts";
 import { empty, json } from "../server/response.ts";
 import { HttpError } from "../server/errors.ts";
 import { withStatuses } from "../server/statuses.ts";
 import type { Routes } from "../route.ts";
+import { AUTOLOCK_ROUTES, enableAutolock, untilKeyApplied } from "./autolock.ts";
 import { mutationRoute, versionOf } from "./request.ts";
-import { RAFT_SETTINGS, clusterJson } from "./cluster-json.ts";
+import { clusterJson } from "./cluster-json.ts";
 
 export const CLUSTER_ROUTES: Routes = {
+  ...AUTOLOCK_ROUTES,
   "GET /swarm": async (request, { control }) => {
     const cluster = normalizeCluster(await control.getCluster({}, request));
     const { joinTokenManager, joinTokenWorker } = cluster.rootCa;
     return json({ ...clusterJson(cluster), JoinTokens: { Worker: joinTokenWorker, Manager: joinTokenManager } });
   },
-  "POST /swarm/init": mutationRoute(async (request, { local }) => {
+  "POST /swarm/init": mutationRoute(async (request, backend) => {
     const body = await request.json();
-    rejectUnsupported(body.object("Spec"), { isLocking: body.boolean("AutoLockManagers") });
+    rejectUnsupported(body.object("Spec"));
     const fixed = {
       name: "default",
       addressPools: readPools(body),
       dataPathPort: body.integer("DataPathPort", UINT32),
     };
-    const spec = readClusterSpec(body.object("Spec"), ClusterSpec.create(fixed));
-    const { nodeId } = await local.swarmInit(
+    const given = readClusterSpec(body.object("Spec"), ClusterSpec.create(fixed));
+    const spec = body.boolean("AutoLockManagers") ? { ...given, autolock: true } : given;
+    const { nodeId, unlockKey = "" } = await backend.local.swarmInit(
       { ...readOwnNode(body), spec, forceNewCluster: body.boolean("ForceNewCluster") },
       request,
     );
+    // A cluster that is forced from existing state retains its settings.
+    if (spec.autolock === true && unlockKey === "") await enableAutolock(request, backend);
     return json(nodeId);
   }),
   "POST /swarm/join": mutationRoute(async (request, { local }) => {
@@ -48,19 +53,22 @@ export const CLUSTER_ROUTES: Routes = {
     await local.swarmLeave({ force: request.query.boolean("force") }, request);
     return empty(200);
   }),
-  "POST /swarm/update": mutationRoute(async (request, { control }) => {
+  "POST /swarm/update": mutationRoute(async (request, backend) => {
+    const { control } = backend;
     const { query } = request;
     const body = await request.json();
     const before = normalizeCluster(await control.getCluster({}, request));
-    rejectUnsupported(body, { isLocking: query.boolean("rotateManagerUnlockKey") });
+    rejectUnsupported(body);
     const rotate = {
       rotateWorkerToken: query.boolean("rotateWorkerToken"),
       rotateManagerToken: query.boolean("rotateManagerToken"),
+      rotateUnlockKey: query.boolean("rotateManagerUnlockKey"),
     };
-    await control.updateCluster(
+    const after = await control.updateCluster(
       { version: versionOf(request), spec: readClusterSpec(body, before.spec), ...rotate },
       request,
     );
+    if (after.autolock?.generation !== before.autolock?.generation) await untilKeyApplied(request, backend);
     return empty(200);
   }),
 };
@@ -76,15 +84,8 @@ function readOwnNode(body: Fields): Omit<SwarmJoinRequest, "remoteAddrs" | "toke
   };
 }
 
-function rejectUnsupported(spec: Fields, { isLocking }: { readonly isLocking: boolean }): void {
-  if (isLocking || spec.object("EncryptionConfig").boolean("AutoLockManagers"))
-    throw new HttpError(501, `autolock is not supported: ${NO_LOCK}`);
+function rejectUnsupported(spec: Fields): void {
   const ca = spec.object("CAConfig");
   if (ca.integer("ForceRotate") > 0 || ca.string("SigningCACert") !== "" || ca.objects("ExternalCAs").length > 0)
     throw new HttpError(501, `changing the CA is not supported: ${NO_CA}`);
-  for (const [key, own] of Object.entries(RAFT_SETTINGS))
-    if (![0, own].includes(spec.object("Raft").integer(key)))
-      throw new HttpError(501, `Raft.${key} is ${own} and cannot be set: ${SNAPSHOTS}`);
-  if (Object.keys(spec.stringMap("Labels")).length > 0)
-    throw new HttpError(501, "swarm labels are not supported: label nodes or services instead");
 }

@@ -2,7 +2,7 @@
 
 import type { Route, Routes } from "../route.ts";
 
-const SWARM = { none: "inactive", worker: "active/worker", manager: "active/manager" } as const;
+const SWARM = { none: "inactive", worker: "active/worker", manager: "active/manager", locked: "locked" } as const;
 
 const ping: Route = (_request, { role }) => ({
   kind: "whole",

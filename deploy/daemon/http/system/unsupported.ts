@@ -11,7 +11,6 @@ function notImplemented(message: string): Route {
 
 const plugins = notImplemented(NO_MANAGED_PLUGINS);
 const checkpoints = notImplemented("container checkpoints are not supported");
-const locking = notImplemented("autolock is not supported, so there is no unlock key and nothing to unlock");
 const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found: ${NO_MANAGED_PLUGINS}` }, 404);
 
 export const UNSUPPORTED_ROUTES: Routes = {
@@ -26,6 +25,4 @@ export const UNSUPPORTED_ROUTES: Routes = {
   "GET /containers/{ref}/attach/ws": notImplemented(
     "attaching over WebSocket is not supported: use POST /containers/ID/attach",
   ),
-  "POST /swarm/unlock": locking,
-  "GET /swarm/unlockkey": locking,
 };

@@ -17,6 +17,7 @@ import {
 import { unlessDefault } from "../../../../proto/model/task/log-driver.ts";
 import type { Fields } from "../fields.ts";
 import { UINT32 } from "./read-values.ts";
+import { readSwarmSettings } from "./swarm-settings.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const AVAILABILITIES = { active: ACTIVE, pause: PAUSE, drain: DRAIN };
@@ -26,6 +27,7 @@ export function readClusterSpec(spec: Fields, before: ClusterSpec): ClusterSpec 
   const limit = "TaskHistoryRetentionLimit";
   return {
     ...before,
+    ...readSwarmSettings(spec, before),
     name: spec.string("Name") || before.name,
     // Docker cannot change the pools. They are accepted here under the keys of an init request.
     addressPools: changedPools(before, readPoolRequest(spec)),

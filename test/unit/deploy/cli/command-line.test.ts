@@ -120,7 +120,7 @@ test("unsupported docker flags and subcommands explain why, without the usage", 
     exitCode: 125,
     message: /^--storage-opt is not supported: /,
   });
-  assert.throws(() => run("swarm", "update", "--autolock"), { message: /^--autolock is not supported: / });
+  assert.throws(() => run("swarm", "update", "--external-ca", "x"), { message: /^--external-ca is not supported: / });
   assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });
   assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /unlock/);
 });

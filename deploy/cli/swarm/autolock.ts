@@ -1,0 +1,93 @@
+// `tsswarm swarm unlock` and `unlock-key`, and what `--autolock` prints. The texts are Docker's.
+
+import type { Command } from "commander";
+import { systemClock } from "../../../proto/base/clock.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { asUtf8 } from "../../../proto/base/text-file.ts";
+import type { GetUnlockKeyResponse } from "../../../proto/gen/autolock.ts";
+import { InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
+import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
+import { pendingWarning, untilRewrapped } from "../../../proto/model/autolock/rewrap-wait.ts";
+import { type Context, print, warn } from "../context.ts";
+import { keepOutOfCoreFiles } from "../core-files.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { promptLine } from "../registry/prompt.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
+import { readContent } from "../secrets/content.ts";
+
+export function addAutolockCommands(command: Command, context: Context): void {
+  command
+    .command("unlock")
+    .description("Unlock this manager, with a key from the terminal or STDIN")
+    .action(() => unlock(context));
+  command
+    .command("unlock-key")
+    .description("Manage the unlock key")
+    .option("-q, --quiet", "Only display the key")
+    .option("--rotate", "Rotate the unlock key")
+    .action(async ({ quiet, rotate }: { readonly quiet?: true; readonly rotate?: true }) => {
+      await checkDaemonSupports(context, AUTOLOCK);
+      if (rotate) await rotateKey(context);
+      if (rotate && !quiet) print(context, "Successfully rotated manager unlock key.\n");
+      const status = await readStatus(context);
+      if (status.key !== "") print(context, quiet ? status.key : unlockKeyText(status.key));
+      warnOfPending(context, rotate ? await untilApplied(context) : status);
+      if (status.key === "") throw preconditionError("no unlock key is set");
+    });
+}
+
+export function unlockKeyText(key: string): string {
+  return [
+    "To unlock a swarm manager after it restarts, run the `tsswarm swarm unlock`",
+    "command and provide the following key:",
+    "",
+    `    ${key}`,
+    "",
+    "Please remember to store this key in a password manager, since without it you",
+    "will not be able to restart the manager.",
+  ].join("\n");
+}
+
+/** Call it after `--autolock` was stored. The key is printed before the wait, so that a failure cannot lose it. */
+export async function reportAutolock(context: Context): Promise<void> {
+  const { key } = await readStatus(context);
+  if (key !== "") print(context, unlockKeyText(key));
+  warnOfPending(context, await untilApplied(context));
+}
+
+async function unlock(context: Context): Promise<void> {
+  const { signal, stdin } = context;
+  const local = await context.local();
+  const { locked, state } = await local.info({}, { signal });
+  if (state === InfoResponse_LocalNodeState.INACTIVE) throw preconditionError("This node is not part of a swarm");
+  if (locked !== true) throw preconditionError("swarm is not locked");
+  keepOutOfCoreFiles();
+  const key =
+    stdin.isTTY === true
+      ? await promptLine(context, "Please enter unlock key: ", { isHidden: true })
+      : asUtf8(await readContent(context, "-", { what: "key", bytesMax: 1_024 })).toString();
+  await local.swarmUnlock({ key }, { signal });
+}
+
+async function rotateKey(context: Context): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  await retryOnConflict(async () => {
+    const version = (await control.getCluster({}, { signal })).meta?.version ?? 0;
+    const request = { version, spec: undefined, rotateWorkerToken: false, rotateManagerToken: false };
+    await control.updateCluster({ ...request, rotateUnlockKey: true }, { signal });
+  });
+}
+
+async function readStatus(context: Context): Promise<GetUnlockKeyResponse> {
+  return (await context.control()).getUnlockKey({}, { signal: context.signal });
+}
+
+function untilApplied(context: Context): Promise<GetUnlockKeyResponse> {
+  return untilRewrapped(() => readStatus(context), { clock: systemClock, signal: context.signal });
+}
+
+function warnOfPending(context: Context, status: GetUnlockKeyResponse): void {
+  const warning = pendingWarning(status);
+  if (warning !== undefined) warn(context, `WARNING: ${warning}`);
+}

@@ -1,0 +1,52 @@
+// Docker's flags for Raft snapshots. They are stored, so that scripts read back what they set, but have no effect.
+
+import type { Command } from "commander";
+import { RaftSettings } from "../../../proto/gen/specs.ts";
+import { RAFT_SETTINGS } from "../../../proto/model/autolock/features.ts";
+import { type Context, warn } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { parseIntegerFlag, validatedBy } from "../options.ts";
+
+export interface RaftOptions {
+  readonly maxSnapshots?: string;
+  readonly snapshotInterval?: string;
+}
+
+const maxSnapshotsOf = (text: string): number =>
+  parseIntegerFlag(text, { flag: "--max-snapshots", min: 0, max: Number.MAX_SAFE_INTEGER });
+const intervalOf = (text: string): number =>
+  parseIntegerFlag(text, { flag: "--snapshot-interval", min: 1, max: Number.MAX_SAFE_INTEGER });
+
+export function addRaftFlags(command: Command): void {
+  command
+    .option(
+      "--max-snapshots <uint>",
+      "Stored for compatibility with Docker; has no effect",
+      validatedBy(maxSnapshotsOf),
+    )
+    .option(
+      "--snapshot-interval <uint>",
+      "Stored for compatibility with Docker; has no effect",
+      validatedBy(intervalOf),
+    );
+}
+
+export function changedRaft(before: RaftSettings | undefined, options: RaftOptions): RaftSettings | undefined {
+  const { maxSnapshots, snapshotInterval } = options;
+  if (maxSnapshots === undefined && snapshotInterval === undefined) return before;
+  return {
+    ...(before ?? RaftSettings.create()),
+    ...(maxSnapshots !== undefined && { keepOldSnapshots: maxSnapshotsOf(maxSnapshots) }),
+    ...(snapshotInterval !== undefined && { snapshotInterval: intervalOf(snapshotInterval) }),
+  };
+}
+
+/** Warns if one of the flags is given. Throws FailedPrecondition if the daemon is too old to store it. */
+export async function checkRaftFlags(context: Context, options: RaftOptions): Promise<void> {
+  if (changedRaft(undefined, options) === undefined) return;
+  await checkDaemonSupports(context, RAFT_SETTINGS);
+  warn(
+    context,
+    "WARNING: --max-snapshots and --snapshot-interval have no effect: managers take snapshots automatically and keep two.",
+  );
+}

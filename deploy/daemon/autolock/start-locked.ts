@@ -1,0 +1,72 @@
+// Decides at startup whether this node must wait for its unlock key, and runs its known tasks meanwhile.
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { type IdentityOptions, NodeIdentity, readIdentityInfo } from "../../../agent/index.ts";
+import { errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { NodeAgent, type NodeAgentOptions } from "../node-agent.ts";
+import { currentAddresses } from "../own-addresses.ts";
+import type { NodeAddresses } from "../config.ts";
+import { type NodeLock, lockedError } from "./node-lock.ts";
+
+/** A manager that waits for its unlock key. */
+export interface LockedNode {
+  readonly nodeId: string;
+  readonly clusterId: string;
+  readonly addresses: NodeAddresses;
+  readonly nodeAgent: NodeAgent;
+  /** For `info`: that the node is locked, and what is wrong with its systemd credential. */
+  readonly message: string;
+}
+
+/** Returns undefined if the node's files can be read now. Throws FailedPrecondition if they are corrupt. */
+export async function startIfLocked(
+  options: NodeAgentOptions & { readonly lock: NodeLock },
+  identity: IdentityOptions,
+  signal: AbortSignal,
+): Promise<LockedNode | undefined> {
+  const { lock, logger } = options;
+  await lock.disk.load();
+  if (!lock.disk.exists) return undefined;
+  const info = await readIdentityInfo(identity.dir).catch((error: unknown) => {
+    throw preconditionError(`invalid node identity in ${identity.dir}: ${errorText(error)}`);
+  });
+  if (info === undefined) {
+    // An init or join was interrupted. Manager state without an identity is reported elsewhere, and needs its lock.
+    if (!existsSync(join(options.options.stateDir, "manager"))) await lock.release();
+    return undefined;
+  }
+  if (!lock.disk.isLocked) return undefined;
+  if (info.role === "worker" && (await isReadable(identity))) {
+    // A demotion or promotion was interrupted. A worker's manager state is removed without being read.
+    await lock.release();
+    return undefined;
+  }
+  const problem = await lock.unlockWithCredential(process.env);
+  if (!isLocked(lock)) {
+    logger.info("unlocked with the systemd credential");
+    return undefined;
+  }
+  const message = [lockedError().message, problem].filter((text) => text !== "").join(" Also, ");
+  logger.warn(`this manager is locked; its containers keep running. ${message}`);
+  const { clusterId, nodeId } = info;
+  const addresses = await currentAddresses(identity.dir, options);
+  const nodeAgent = await NodeAgent.open(options, { nodeId, addresses, managers: [addresses.advertiseAddr] }, signal);
+  nodeAgent.start();
+  return { nodeId, clusterId, addresses, nodeAgent, message };
+}
+
+/** A call, so that the compiler does not reuse the value from before the unlock. */
+function isLocked(lock: NodeLock): boolean {
+  return lock.disk.isLocked;
+}
+
+async function isReadable(identity: IdentityOptions): Promise<boolean> {
+  try {
+    await NodeIdentity.load(identity);
+    return true;
+  } catch (error) {
+    if (!isSwarmError(error, "FailedPrecondition")) throw error;
+    return false;
+  }
+}
