@@ -1,0 +1,229 @@
+// Tests autolock on three managers and a worker, under traffic. The tests build on each other.
+
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { Traffic } from "../cluster/support/traffic.ts";
+import { filesWith, readState } from "./support/state-copy.ts";
+
+const lab = await openTestLab({ name: "lock", managers: 3, workers: 1 });
+const SECRET = "the-secret-7f3a9c";
+const LOCKED = /Swarm is encrypted and needs to be unlocked/;
+const stateDir = (node: string): string => labNodePaths(lab.lab.name, node).stateDir;
+const keyIn = (text: string): string => /SWMKEY-1-\S{43}/.exec(text)?.[0] ?? assert.fail(text);
+const keys: string[] = [];
+const currentKey = (): string => keys.at(-1) ?? assert.fail("autolock is on");
+
+await lab.tsswarm("m1", ["secret", "create", "password", "-"], { input: SECRET });
+await lab.create("web", "--mode=global", "--secret=password", "-p", "8080:8080", "tsswarm/demo:1");
+const taskIds = (await lab.untilRunning("web", 4)).map(({ id }) => id).sort();
+for (const node of ["w1", "m2"]) await eventually(() => lab.http(node, `http://${lab.address(node)}:8080/`));
+const traffic = ["w1", "m2"].map((node) => Traffic.fromNode(lab, { node, url: `http://${lab.address(node)}:8080/` }));
+after(() => traffic.forEach((each) => each.stop()));
+
+async function assertUndisturbed(): Promise<void> {
+  for (const each of traffic) await each.check();
+  assert.deepEqual((await lab.untilRunning("web", 4)).map(({ id }) => id).sort(), taskIds);
+}
+
+async function stateOf(node: string): Promise<string> {
+  return (await lab.tsswarm(node, ["info", "--format", "{{.Swarm.LocalNodeState}}"])).stdout.trim();
+}
+
+async function restart(node: string): Promise<string> {
+  await lab.stop(node);
+  await lab.start(node);
+  return stateOf(node);
+}
+
+async function unlock(node: string, key: string): Promise<void> {
+  const ran = await lab.tsswarm(node, ["swarm", "unlock"], { input: `${key}\n` });
+  assert.deepEqual(ran, { code: 0, stdout: "", stderr: "" });
+  await untilReady(node);
+}
+
+async function untilReady(node: string): Promise<void> {
+  await eventually(async () => ((await lab.local(node).info({})).error === "" ? true : undefined));
+  await eventually(async () => {
+    const { status } = await lab.control.getNode({ ref: node });
+    return status?.state === NodeStatus_State.READY ? true : undefined;
+  });
+}
+
+async function untilNonePending(): Promise<void> {
+  await eventually(async () => {
+    const ran = await lab.tsswarm("m1", ["swarm", "unlock-key"]);
+    return ran.code === 0 && ran.stderr === "" ? true : undefined;
+  });
+}
+
+function copyOf(node: string, name: string): string {
+  const dir = `${lab.scratch}/${name}`;
+  for (const part of ["node", "manager"]) cpSync(`${stateDir(node)}/${part}`, `${dir}/${part}`, { recursive: true });
+  return dir;
+}
+
+async function assertProtected(node: string): Promise<void> {
+  const texts = [SECRET, "PRIVATE KEY", "SWMKEY-1-", "SWMTKN-1-", "noncePrefix"];
+  assert.deepEqual(filesWith(stateDir(node), texts), []);
+  await assert.rejects(readState(copyOf(node, `${node}-${keys.length}`)), /encrypted by autolock/);
+}
+
+test("turning autolock on leaves nothing readable, even with the keys of an earlier copy", async () => {
+  await lab.stop("m3");
+  const before = copyOf("m3", "before");
+  await lab.start("m3");
+  await untilReady("m3");
+  assert.deepEqual(filesWith(before, ["PRIVATE KEY", "noncePrefix"]).length, 3);
+  const state = await readState(before);
+  assert.ok(state.includes(SECRET) && state.includes("PRIVATE KEY"), "without autolock, a copy has both");
+
+  const ran = await lab.tsswarm("m2", ["swarm", "update", "--autolock"]);
+  assert.deepEqual([ran.code, ran.stderr], [0, ""]);
+  keys.push(keyIn(ran.stdout));
+  assert.equal(await lab.run("swarm", "unlock-key", "-q"), `${currentKey()}\n`);
+  for (const node of ["m1", "m2", "m3"]) await assertProtected(node);
+
+  const mixed = copyOf("m3", "mixed");
+  cpSync(`${before}/manager/keys.json`, `${mixed}/manager/keys.json`);
+  await assert.rejects(readState(mixed), /does not hold/);
+  assert.notEqual(readFileSync(`${mixed}/node/cert.pem`, "utf8"), readFileSync(`${before}/node/cert.pem`, "utf8"));
+  await assertUndisturbed();
+});
+
+test("a restarted manager serves its task while locked, and only the right key unlocks it", async () => {
+  assert.equal(await restart("m2"), "locked");
+  for (const words of ["node ls", "swarm unlock-key", "swarm init --force-new-cluster", "system backup -o /dev/null"])
+    assert.match((await lab.tsswarm("m2", words.split(" "))).stderr, LOCKED, words);
+  assert.match((await lab.tsswarm("m2", ["swarm", "leave"])).stderr, /Please unlock it first/);
+  assert.match((await lab.tsswarm("m2", ["swarm", "init"])).stderr, /already part of a swarm/);
+  assert.match((await lab.tsswarm("m2", ["ps"])).stdout, /web\./);
+  assert.equal((await lab.tsswarm("m2", ["run", "--rm", "tsswarm/demo:1", "echo", "hi"])).stdout, "hi\n");
+  const refusal = async (input: string): Promise<string> => {
+    const ran = await lab.tsswarm("m2", ["swarm", "unlock"], { input });
+    return `${ran.code} ${ran.stderr}`;
+  };
+  assert.match(await refusal(`SWMKEY-1-${"A".repeat(43)}`), /^1 .*invalid key provided/);
+  assert.match(await refusal("nonsense"), /^1 .*invalid key string/);
+  assert.equal(await stateOf("m2"), "locked");
+  for (const each of traffic) await each.check();
+  await unlock("m2", currentKey());
+  assert.match(await refusal(currentKey()), /^1 .*swarm is not locked/);
+  await assertUndisturbed();
+});
+
+test("a manager that misses a rotation is named, unlocks with the previous key and catches up", async () => {
+  const previous = currentKey();
+  await lab.stop("m3");
+  const rotating = lab.tsswarm("m1", ["swarm", "unlock-key", "--rotate"]);
+  await lab.start("m3");
+  const ran = await rotating;
+  assert.equal(ran.code, 0, ran.stderr);
+  assert.match(ran.stderr, /do not use this key yet: m3\./);
+  keys.push(keyIn(ran.stdout));
+  assert.notEqual(currentKey(), previous);
+  assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: currentKey() })).code, 1);
+  await unlock("m3", previous);
+  await untilNonePending();
+  assert.equal(await restart("m3"), "locked");
+  assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: previous })).code, 1);
+  await unlock("m3", currentKey());
+  await assertProtected("m3");
+  await assertUndisturbed();
+});
+
+test("a systemd credential unlocks the node, and an outdated one leaves it locked", async (t) => {
+  const dir = `${lab.scratch}/credentials`;
+  mkdirSync(dir);
+  process.env["CREDENTIALS_DIRECTORY"] = dir;
+  t.after(() => delete process.env["CREDENTIALS_DIRECTORY"]);
+  writeFileSync(`${dir}/tsswarm-unlock-key`, keys[0] ?? "");
+  assert.equal(await restart("m2"), "locked");
+  assert.match((await lab.local("m2").info({})).error, /credential tsswarm-unlock-key does not unlock this node/);
+  writeFileSync(`${dir}/tsswarm-unlock-key`, `${currentKey()}\n`);
+  assert.equal(await restart("m2"), "active");
+  await untilReady("m2");
+  await assertUndisturbed();
+});
+
+test("a promoted worker is locked, and a demoted manager is not", async () => {
+  await lab.run("node", "promote", "w1");
+  await eventually(async () => ((await lab.local("w1").info({})).managerCount === 4 ? true : undefined));
+  await untilNonePending();
+  await assertProtected("w1");
+  assert.equal(await restart("w1"), "locked");
+  await unlock("w1", currentKey());
+  await lab.run("node", "demote", "w1");
+  await eventually(() => (existsSync(`${stateDir("w1")}/node/autolock`) ? undefined : true));
+  assert.equal(existsSync(`${stateDir("w1")}/manager`), false);
+  assert.notEqual(await restart("w1"), "locked");
+  await untilReady("w1");
+  await assertUndisturbed();
+});
+
+test("no key appears in the cluster object, its history, events or logs", async () => {
+  const outputs = [
+    JSON.stringify(await lab.control.getCluster({})),
+    await lab.run("info", "--format", "json"),
+    await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json"),
+    await lab.run("system", "audit"),
+    ...["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8")),
+  ];
+  for (const key of keys) assert.equal(outputs.filter((text) => text.includes(key.slice(-30))).length, 0);
+  assert.deepEqual((await lab.local("m3").info({})).history?.gaps, []);
+});
+
+test("turning autolock off lets managers restart without a key", async () => {
+  assert.equal(await lab.run("swarm", "update", "--autolock=false"), "Swarm updated.\n");
+  assert.match((await lab.tsswarm("m1", ["swarm", "unlock-key"])).stderr, /no unlock key is set/);
+  assert.match((await lab.tsswarm("m1", ["swarm", "unlock-key", "--rotate"])).stderr, /autolock is not turned on/);
+  assert.equal(await restart("m2"), "active");
+  await untilReady("m2");
+  await assertUndisturbed();
+});
+
+test("a locked manager leaves with --force, joins again protected, and a last one forces a new cluster", async () => {
+  for (const each of traffic) each.stop();
+  keys.push(keyIn(await lab.run("swarm", "update", "--autolock")));
+  assert.equal(await restart("m3"), "locked");
+  assert.equal((await lab.tsswarm("m3", ["swarm", "leave", "--force"])).code, 0);
+  assert.doesNotMatch((await lab.tsswarm("m3", ["ps"])).stdout, /web\./);
+  await lab.run("node", "demote", "m3");
+  const token = (await lab.run("swarm", "join-token", "-q", "manager")).trim();
+  const joined = await lab.tsswarm("m3", ["swarm", "join", "--token", token, lab.address("m1")]);
+  assert.equal(joined.code, 0, joined.stderr);
+  await assertProtected("m3");
+
+  await eventually(async () => ((await lab.local("m3").info({})).managerCount === 3 ? true : undefined));
+  for (const node of ["m1", "m2", "m3"]) await lab.kill(node);
+  await lab.start("m3");
+  assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: currentKey() })).code, 0);
+  const forced = await lab.tsswarm("m3", ["swarm", "init", "--force-new-cluster"]);
+  assert.equal(keyIn(forced.stdout + forced.stderr), currentKey());
+});
+
+test("backups must be encrypted, and a restored cluster prints its key and is locked", async () => {
+  lab.entryNode = "m3";
+  const [backup, passphrase] = [`${lab.scratch}/backup`, `${lab.scratch}/passphrase`];
+  assert.match((await lab.tsswarm("m3", ["system", "backup", "-o", backup])).stderr, /backup must be encrypted/);
+  assert.equal(existsSync(backup), false);
+  writeFileSync(passphrase, "a long enough passphrase");
+  await lab.run("system", "backup", "-o", backup, "--passphrase-file", passphrase);
+  await lab.run("swarm", "leave", "--force");
+  const restored = await lab.run("system", "restore", "--apply", "--passphrase-file", passphrase, backup);
+  assert.equal(keyIn(restored), currentKey());
+  assert.equal(await restart("m3"), "locked");
+  await assertProtected("m3");
+});
+
+test("a host shutdown stops the tasks of a locked manager", async () => {
+  await lab.start("m2");
+  assert.match((await lab.tsswarm("m2", ["ps"])).stdout, /web\./);
+  const ran = await lab.tsswarm("m2", ["system", "shutdown"]);
+  assert.equal(ran.code, 0, ran.stderr);
+  assert.doesNotMatch((await lab.tsswarm("m2", ["ps"])).stdout, /web\./);
+});
