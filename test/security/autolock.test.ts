@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { eventually } from "../cluster/support/timeouts.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { Traffic } from "../cluster/support/traffic.ts";
 import { filesWith, readState } from "./support/state-copy.ts";
 
@@ -15,11 +15,13 @@ const SECRET = "the-secret-7f3a9c";
 const LOCKED = /Swarm is encrypted and needs to be unlocked/;
 const stateDir = (node: string): string => labNodePaths(lab.lab.name, node).stateDir;
 const keyIn = (text: string): string => /SWMKEY-1-\S{43}/.exec(text)?.[0] ?? assert.fail(text);
+const call = (): { readonly signal: AbortSignal } => ({ signal: bound() });
 const keys: string[] = [];
 const currentKey = (): string => keys.at(-1) ?? assert.fail("autolock is on");
 
 await lab.tsswarm("m1", ["secret", "create", "password", "-"], { input: SECRET });
-await lab.create("web", "--mode=global", "--secret=password", "-p", "8080:8080", "tsswarm/demo:1");
+const placement = ["--replicas=4", "--replicas-max-per-node=1", "--on-disconnect=keep"];
+await lab.create("web", ...placement, "--secret=password", "-p", "8080:80", "tsswarm/demo:1");
 const taskIds = (await lab.untilRunning("web", 4)).map(({ id }) => id).sort();
 for (const node of ["w1", "m2"]) await eventually(() => lab.http(node, `http://${lab.address(node)}:8080/`));
 const traffic = ["w1", "m2"].map((node) => Traffic.fromNode(lab, { node, url: `http://${lab.address(node)}:8080/` }));
@@ -47,9 +49,9 @@ async function unlock(node: string, key: string): Promise<void> {
 }
 
 async function untilReady(node: string): Promise<void> {
-  await eventually(async () => ((await lab.local(node).info({})).error === "" ? true : undefined));
+  await eventually(async () => ((await lab.local(node).info({}, call())).error === "" ? true : undefined));
   await eventually(async () => {
-    const { status } = await lab.control.getNode({ ref: node });
+    const { status } = await lab.control.getNode({ ref: node }, call());
     return status?.state === NodeStatus_State.READY ? true : undefined;
   });
 }
@@ -143,7 +145,7 @@ test("a systemd credential unlocks the node, and an outdated one leaves it locke
   t.after(() => delete process.env["CREDENTIALS_DIRECTORY"]);
   writeFileSync(`${dir}/tsswarm-unlock-key`, keys[0] ?? "");
   assert.equal(await restart("m2"), "locked");
-  assert.match((await lab.local("m2").info({})).error, /credential tsswarm-unlock-key does not unlock this node/);
+  assert.match((await lab.local("m2").info({}, call())).error, /credential tsswarm-unlock-key does not unlock this node/);
   writeFileSync(`${dir}/tsswarm-unlock-key`, `${currentKey()}\n`);
   assert.equal(await restart("m2"), "active");
   await untilReady("m2");
@@ -152,7 +154,7 @@ test("a systemd credential unlocks the node, and an outdated one leaves it locke
 
 test("a promoted worker is locked, and a demoted manager is not", async () => {
   await lab.run("node", "promote", "w1");
-  await eventually(async () => ((await lab.local("w1").info({})).managerCount === 4 ? true : undefined));
+  await eventually(async () => ((await lab.local("w1").info({}, call())).managerCount === 4 ? true : undefined));
   await untilNonePending();
   await assertProtected("w1");
   assert.equal(await restart("w1"), "locked");
@@ -167,14 +169,14 @@ test("a promoted worker is locked, and a demoted manager is not", async () => {
 
 test("no key appears in the cluster object, its history, events or logs", async () => {
   const outputs = [
-    JSON.stringify(await lab.control.getCluster({})),
+    JSON.stringify(await lab.control.getCluster({}, call())),
     await lab.run("info", "--format", "json"),
     await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json"),
     await lab.run("system", "audit"),
     ...["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8")),
   ];
   for (const key of keys) assert.equal(outputs.filter((text) => text.includes(key.slice(-30))).length, 0);
-  assert.deepEqual((await lab.local("m3").info({})).history?.gaps, []);
+  assert.deepEqual((await lab.local("m3").info({}, call())).history?.gaps, []);
 });
 
 test("turning autolock off lets managers restart without a key", async () => {
@@ -198,7 +200,7 @@ test("a locked manager leaves with --force, joins again protected, and a last on
   assert.equal(joined.code, 0, joined.stderr);
   await assertProtected("m3");
 
-  await eventually(async () => ((await lab.local("m3").info({})).managerCount === 3 ? true : undefined));
+  await eventually(async () => ((await lab.local("m3").info({}, call())).managerCount === 3 ? true : undefined));
   for (const node of ["m1", "m2", "m3"]) await lab.kill(node);
   await lab.start("m3");
   assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: currentKey() })).code, 0);
