@@ -18,7 +18,7 @@ import type { RpcServer } from "../proto/rpc/server.ts";
 import { ACCESS } from "./rpc/access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./rpc/authorization.ts";
 import { Alerts } from "./alerts/alerts.ts";
-import { checkBackupAllowed } from "./autolock/cluster-key.ts";
+import { checkBackupAllowed } from "./control/unlock-key.ts";
 import { followUnlockKey } from "./autolock/follow.ts";
 import { announceAddress } from "./membership/announce-address.ts";
 import type {

@@ -7,7 +7,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Store } from "../store/store.ts";
-import { autolockOf } from "./cluster-key.ts";
+import { autolockOf } from "../control/unlock-key.ts";
 import { type RewrapDeps, rewrap } from "./rewrap.ts";
 
 const RETRY_FIRST_MS = 500;

@@ -16,7 +16,7 @@ import { mergeVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import { storedSettings } from "../../proto/model/swarm-settings.ts";
-import { nextAutolock } from "../autolock/cluster-key.ts";
+import { nextAutolock } from "./unlock-key.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";

@@ -2,7 +2,7 @@
 
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import { unlockKeyStatus } from "../autolock/cluster-key.ts";
+import { unlockKeyStatus } from "./unlock-key.ts";
 import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
 import { backupHandlers } from "./backups/handlers.ts";
 import type { BackupDeps } from "./backups/types.ts";

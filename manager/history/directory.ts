@@ -7,7 +7,7 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
-import { LockedFileError } from "../../proto/model/autolock/envelope.ts";
+import { LockedFileError } from "../../proto/base/envelope.ts";
 import { KeyRing, type KeyRingOptions } from "../replication/storage/key-ring.ts";
 import { failureText } from "./failure.ts";
 import { SegmentFile } from "./segment-file.ts";

@@ -13,7 +13,7 @@ import { storedIsolation } from "../../proto/model/network/isolation.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeCluster, normalizeNode } from "../../proto/model/objects.ts";
 import { storedSettings } from "../../proto/model/swarm-settings.ts";
-import { nextAutolock } from "../autolock/cluster-key.ts";
+import { nextAutolock } from "../control/unlock-key.ts";
 import { Authority, createRoot } from "../ca/authority.ts";
 import { rootCaObject } from "../ca/tokens.ts";
 import { validateClusterSpec, validateNodeSpec } from "../control/validate/node.ts";

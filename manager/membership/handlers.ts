@@ -14,7 +14,7 @@ import { hasRegistered } from "../../proto/model/registered.ts";
 import { APPLY_COMMAND, restoreHoldOf } from "../../proto/model/restore.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
-import { confirmUnlockKey } from "../autolock/cluster-key.ts";
+import { confirmUnlockKey } from "../control/unlock-key.ts";
 import { abandonUse } from "../ca/admission.ts";
 import { demotionProblem } from "../control/nodes/members.ts";
 import type { GroupLog } from "./group-log.ts";

@@ -145,7 +145,10 @@ test("a systemd credential unlocks the node, and an outdated one leaves it locke
   t.after(() => delete process.env["CREDENTIALS_DIRECTORY"]);
   writeFileSync(`${dir}/tsswarm-unlock-key`, keys[0] ?? "");
   assert.equal(await restart("m2"), "locked");
-  assert.match((await lab.local("m2").info({}, call())).error, /credential tsswarm-unlock-key does not unlock this node/);
+  assert.match(
+    (await lab.local("m2").info({}, call())).error,
+    /credential tsswarm-unlock-key does not unlock this node/,
+  );
   writeFileSync(`${dir}/tsswarm-unlock-key`, `${currentKey()}\n`);
   assert.equal(await restart("m2"), "active");
   await untilReady("m2");

@@ -7,7 +7,7 @@ import type { Disk } from "../../../proto/base/disk.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { DiskLock } from "../../../proto/model/autolock/disk-lock.ts";
-import { LockedFileError, isEnvelope } from "../../../proto/model/autolock/envelope.ts";
+import { LockedFileError, isEnvelope } from "../../../proto/base/envelope.ts";
 import { KEY_BYTES, NONCE_PREFIX_BYTES, type EncryptionKey, secretKey } from "./encryption.ts";
 import { damagedLogError } from "./wal-errors.ts";
 

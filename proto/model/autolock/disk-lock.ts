@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { SwarmError, preconditionError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
-import { LockedFileError, decryptEnvelope, encryptEnvelope, isEnvelope } from "./envelope.ts";
+import { LockedFileError, decryptEnvelope, encryptEnvelope, isEnvelope } from "../../base/envelope.ts";
 import { parseUnlockKey } from "./unlock-key.ts";
 
 const KEY_BYTES = 32;

@@ -6,7 +6,7 @@ import type { Autolock, GetUnlockKeyResponse } from "../../proto/gen/autolock.ts
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { newUnlockKey } from "../../proto/model/autolock/unlock-key.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
-import type { MemberInfo } from "../control/nodes/members.ts";
+import type { MemberInfo } from "./nodes/members.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 
 /** A cluster that never used autolock has no key and generation 0. */

@@ -3,8 +3,8 @@
 //   tsswarm-locked-1:<key id>:<base64 of nonce, ciphertext and tag>
 
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
-import { SwarmError } from "../../base/errors.ts";
-import type { Random } from "../../base/random.ts";
+import { SwarmError } from "./errors.ts";
+import type { Random } from "./random.ts";
 
 const FORMAT = "tsswarm-locked-1";
 const CIPHER = "aes-256-gcm";
