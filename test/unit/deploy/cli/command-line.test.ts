@@ -122,7 +122,7 @@ test("unsupported docker flags and subcommands explain why, without the usage", 
   });
   assert.throws(() => run("swarm", "update", "--external-ca", "x"), { message: /^--external-ca is not supported: / });
   assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });
-  assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /unlock/);
+  assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /^ +ca /m);
 });
 
 test("shows help for the long form, the short flag or a bare command group", () => {

@@ -60,6 +60,7 @@ test("shows the configured settings, and the defaults for those that are not set
       " Heartbeat Period: 5s",
       "CA Configuration:",
       " Expiry Duration: 2160h0m0s",
+      "Autolock Managers: false",
       "",
     ].join("\n"),
   );

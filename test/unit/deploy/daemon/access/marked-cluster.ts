@@ -123,6 +123,7 @@ function markCluster({ store }: FastCluster): Promise<void> {
     for (const { rootCa, spec, ...rest } of tx.clusters.all())
       tx.clusters.update({
         ...rest,
+        autolock: { key: "LEAK_unlock_key", generation: 1 },
         rootCa: {
           ...rootCa,
           caCertPem: Buffer.from(tx.userCas.all()[0]?.certPem ?? ""),
