@@ -16,7 +16,7 @@ export async function untilRewrapped(
 ): Promise<GetUnlockKeyResponse> {
   const startMs = clock.monotonicMs();
   let busyAtMs = startMs;
-  for (; ; await clock.sleep(POLL_MS, signal)) {
+  for (;;) {
     const status = await read().catch((error: unknown) => {
       signal.throwIfAborted();
       if (!isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded", "Cancelled")) throw error;
@@ -26,12 +26,13 @@ export async function untilRewrapped(
     const busy = status?.pending.filter(({ reachable }) => reachable).map(({ name }) => name);
     if (busy?.length !== 0) busyAtMs = nowMs;
     if (status !== undefined && (status.pending.length === 0 || nowMs - busyAtMs >= UNREACHABLE_MS)) return status;
-    if (nowMs - startMs < WAIT_MS || busy?.length === 0) continue;
-    throw new SwarmError(
-      "DeadlineExceeded",
-      `the change is stored, but ${busy?.join(", ") ?? "the managers"} did not confirm it: keep any previous unlock key, ` +
-        "see the daemon's log there, and run `tsswarm swarm unlock-key` for the current key and the managers that lack it",
-    );
+    if (nowMs - startMs >= WAIT_MS && busy?.length !== 0)
+      throw new SwarmError(
+        "DeadlineExceeded",
+        `the change is stored, but ${busy?.join(", ") ?? "the managers"} did not confirm it: keep any previous unlock key, ` +
+          "see the daemon's log there, and run `tsswarm swarm unlock-key` for the current key and the managers that lack it",
+      );
+    await clock.sleep(POLL_MS, signal);
   }
 }
 
