@@ -27,12 +27,10 @@ export async function changeRoles(
 ): Promise<void> {
   const { already, done, role } = ROLE_CHANGES[wanted];
   await forEachRef(context, refs, async (ref) => {
-    let isTranslated = false;
-    const { isChanged } = await changeNode(context, ref, (node) => {
-      isTranslated = isBehindNat(node);
-      return node.spec.role === role ? undefined : { role };
-    });
-    if (isTranslated && wanted === "manager")
+    const { isChanged, node } = await changeNode(context, ref, ({ spec }) =>
+      spec.role === role ? undefined : { role },
+    );
+    if (isBehindNat(node) && wanted === "manager")
       warn(
         context,
         `WARNING: ${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,

@@ -2,11 +2,9 @@
 
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { DEMO, NetworkProbes, urlOf } from "../../cluster/support/network-probes.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 import type { TestLab } from "../../cluster/support/test-lab.ts";
@@ -35,14 +33,16 @@ export class Sites {
     this.#probes = await NetworkProbes.open(this.#lab, "app");
   }
 
-  /** Creates an image that serves /data on the node. */
-  async importImage(node: string, name: string): Promise<void> {
-    const program = { path: "busybox", mode: 0o755, data: readFileSync("/bin/busybox") };
-    const directories = ["dev", "etc", "proc", "sys"].map((path) => ({ path, type: "5" }));
-    const file = `${this.#lab.scratch}/files.tar`;
-    await writeFile(file, writeTar([...directories, program, { path: "data", data: FILE }]));
-    const ran = await this.#lab.tsswarm(node, ["image", "import", file, name]);
-    assert.equal(ran.code, 0, ran.stderr);
+  /** Builds an image that serves /data on the node, and returns its name with the digest. */
+  async buildImage(node: string, name: string): Promise<string> {
+    const dir = `${this.#lab.scratch}/${name}`;
+    await mkdir(dir);
+    await copyFile("/bin/busybox", `${dir}/busybox`);
+    await writeFile(`${dir}/data`, FILE);
+    await writeFile(`${dir}/Dockerfile`, `FROM scratch\nCOPY busybox data /\nLABEL name=${name}\n`);
+    const { code, stderr, stdout } = await this.#lab.tsswarm(node, ["build", "--progress=plain", "-t", name, dir]);
+    assert.equal(code, 0, stderr);
+    return `${name}@${/exporting manifest (sha256:\w+)/.exec(stdout + stderr)?.[1] ?? assert.fail(stderr)}`;
   }
 
   /** Returns the address of the node's container on the network. */
@@ -70,15 +70,29 @@ export class Sites {
   }
 
   /** Returns the nodes that forwarded the packets of a few requests between two containers. */
-  async relaysOf(from: string, to: string, among: readonly string[] = this.nodes): Promise<readonly string[]> {
-    const counts = (): Promise<number[]> => Promise.all(among.map((node) => this.#forwarded(node)));
+  async relaysOf(from: string, to: string): Promise<readonly string[]> {
+    const counts = (): Promise<number[]> => Promise.all(this.nodes.map((node) => this.#forwarded(node)));
     const url = urlOf(await this.addressOn(to));
     const before = await counts();
     const ran = await this.probes.within(from, [], ["curl", "-sSf", "--max-time", "60", `${url}?[1-100]`]);
     assert.equal(ran.code, 0, `${from} to ${to}: ${ran.stderr}`);
     const after = await counts();
     // The nodes' own checks of their paths are a few packets per second.
-    return among.filter((_, index) => (after[index] ?? 0) - (before[index] ?? 0) >= 200);
+    return this.nodes.filter((_, index) => (after[index] ?? 0) - (before[index] ?? 0) >= 200);
+  }
+
+  /** Waits until the traffic between the nodes passes exactly these relays. */
+  async untilRelays(from: string, to: string, relays: readonly string[]): Promise<void> {
+    let found: readonly string[] = [];
+    await eventually(
+      async () => {
+        if (!(await this.reaches(from, to))) return undefined;
+        found = await this.relaysOf(from, to);
+        return found.join() === relays.join() ? true : undefined;
+      },
+      () => `${from} reaches ${to} through [${relays.join()}], not [${found.join()}]`,
+      { boundMs: 60_000 },
+    );
   }
 
   async #forwarded(node: string): Promise<number> {
@@ -111,10 +125,10 @@ export function sitesSuite(lab: TestLab, sites: Sites): void {
     assert.deepEqual(await sites.probes.differences([{ service: "web", port: 8080 }]), []);
   });
 
-  test("an image that only a worker behind NAT has runs on all nodes, and large transfers arrive intact", async () => {
-    await sites.importImage("w2", "files:1");
+  test("an image built on a worker behind NAT runs on all nodes, and large transfers arrive intact", async () => {
+    const image = await sites.buildImage("w2", "files");
     const onEach = [`--replicas=${nodes.length}`, "--replicas-max-per-node=1", "--stop-grace-period=1s"];
-    await lab.create("files", ...onEach, "--network=app", "files:1", "/busybox", "httpd", "-f");
+    await lab.create("files", ...onEach, "--network=app", image, "/busybox", "httpd", "-f");
     await lab.untilRunning("files", nodes.length);
     const urls = (await sites.probes.truth("files")).addresses
       .filter((each) => !each.includes(":"))

@@ -13,7 +13,8 @@ import { pipeBackup, readBackup, writeBackup } from "../../../../../deploy/cli/s
 import { planLab } from "../../../../../deploy/lab/lab.ts";
 import { leaveWarning } from "../../../../../deploy/daemon/leave-warning.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
-import { Node } from "../../../../../proto/gen/objects.ts";
+import { Node, NodeDescription, NodeStatus } from "../../../../../proto/gen/objects.ts";
+import { TunnelSupport } from "../../../../../proto/gen/tunnel.ts";
 import { NodeRole, NodeSpec } from "../../../../../proto/gen/specs.ts";
 
 /**
@@ -113,6 +114,16 @@ test("promote and demote change roles with Docker's output, and continue past a 
   await changeRoles(last.context, ["m"], "worker");
   assert.match(last.said(), /Error response from daemon: attempting to demote the last manager/);
   assert.deepEqual(last.codes, [1]);
+});
+
+test("promoting a node behind NAT warns that it must be reachable", async () => {
+  const { context, said } = command();
+  const control = await context.control();
+  const node = await control.getNode({ ref: "w" }, { signal: context.signal });
+  const description = { ...NodeDescription.create(), tunnel: { ...TunnelSupport.create(), ownAddrs: ["192.168.1.2"] } };
+  Object.assign(node, { description, status: NodeStatus.create({ addr: "203.0.113.9" }) });
+  await changeRoles(context, ["w"], "manager");
+  assert.match(said(), /^WARNING: w is behind NAT.*--advertise-addr PUBLIC-IP/);
 });
 
 test("retries a role change a limited number of times after a concurrent node update", async () => {
