@@ -42,7 +42,7 @@ test("a designated relay replaces the managers, and another takes over when it i
 test("the tunnel recovers from a reboot of a reachable node and from new keys", async () => {
   await lab.powerOff("w4");
   await lab.start("w4");
-  await lab.run("swarm", "update", "--rotate-tunnel-keys");
+  await lab.run("swarm", "tunnel-key", "--rotate");
   const address = await lab.until(
     (view) => view.nodes().find(({ description }) => description.hostname === "w4")?.ingressAddresses[0],
   );

@@ -12,7 +12,7 @@ test("without the tunnel, a transfer from a worker behind NAT fails with the fix
   const image = await sites.buildImage("w2", "early");
   await lab.create("early", "--constraint=node.hostname==w1", "--restart-condition=none", image, "/busybox");
   const error = await lab.until((view) => view.tasks("early").find(({ status }) => status.error !== "")?.status.error);
-  assert.match(error, /w2 is behind NAT.*tsswarm swarm update --encrypt-data-path/);
+  assert.match(error, /w2 (is|seems to be) behind NAT.*tsswarm swarm update --encrypt-data-path/);
   await lab.remove("early");
 });
 

@@ -8,7 +8,7 @@ import type { NormalizedNetwork, NormalizedNode } from "../objects.ts";
 import { keptTasks } from "../restore.ts";
 import { hasWireGuard, isEncrypted, knowsEncryption } from "./encryption.ts";
 import { ENCRYPTION } from "./features.ts";
-import { isBehindNat } from "./nat.ts";
+import { isBehindNat, seemsBehindNat } from "./nat.ts";
 
 type View = Parameters<typeof keptTasks>[0] & { readonly networks: { all(): readonly NormalizedNetwork[] } };
 
@@ -59,11 +59,12 @@ export function natAdvice(
   view: View,
   { source, target }: { readonly source: NormalizedNode; readonly target: NormalizedNode | undefined },
 ): string | undefined {
-  if (!isBehindNat(source)) return undefined;
-  const problem = `${nodeName(source)} is behind NAT, so transfers from it need the tunnel`;
-  const lacking = [source, target].find((node) => node !== undefined && !hasWireGuard(node.description));
-  if (lacking !== undefined) return `${problem}: install WireGuard on ${nodeName(lacking)}, or upgrade it`;
-  return usesTunnel(view) ? undefined : `${problem}: run 'tsswarm swarm update --encrypt-data-path'`;
+  const isKnown = isBehindNat(source);
+  if (!isKnown && !seemsBehindNat(source)) return undefined;
+  const problem = `${nodeName(source)} ${isKnown ? "is" : "seems to be"} behind NAT, so transfers from it need the tunnel`;
+  if (!usesTunnel(view)) return `${problem}: run 'tsswarm swarm update --encrypt-data-path'`;
+  const [obstacle] = [source, target].flatMap((node) => (node && tunnelProblem(node)) ?? []);
+  return obstacle && `${problem}, but ${obstacle}`;
 }
 
 function lacksWireGuard({ tunnel }: NodeDescription): boolean {

@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { natAdvice } from "../../../../manager/addresses/tunnel.ts";
+import { natAdvice } from "../../../../proto/model/network/tunnel-use.ts";
 import { beginHold } from "../../../../manager/backup/restore-hold.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import type { NodeDescription } from "../../../../proto/gen/objects.ts";
+import { DataPath, type NodeDescription } from "../../../../proto/gen/objects.ts";
+import { make } from "../../../support/network-control.ts";
 import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
 import { withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
 
@@ -40,21 +41,30 @@ test("the table marks the nodes behind NAT and one relay, which stays when anoth
   assert.deepEqual(await relaysAfter("b", undefined), ["a"]);
 });
 
-test("a transfer from behind NAT names what it lacks", async (t) => {
+test("a transfer from behind NAT names what it lacks, even before the nodes' addresses are stored", async (t) => {
   const cluster = await TunnelCluster.open(t);
-  for (const each of [at("a", "10.0.0.5"), at("home", "192.168.1.2"), withoutWireGuard("bare")])
+  const routed = (hostname: string, addr: string): NodeDescription => ({
+    ...at(hostname, addr),
+    dataPath: { ...DataPath.create(), subnets: [addr.replace(/\d+$/, "0/24")] },
+  });
+  for (const each of [routed("a", "10.0.0.5"), routed("home", "192.168.1.2"), withoutWireGuard("bare")])
     await cluster.register(each);
-  const view = cluster.store.view();
-  const advice = (from: string, to: string): string | undefined =>
-    natAdvice(view, { source: defined(view.nodes.get(from), "the node"), target: view.nodes.get(to) });
+  const advice = (from: string, to: string): string | undefined => {
+    const view = cluster.store.view();
+    return natAdvice(view, { source: defined(view.nodes.get(from), "the node"), target: view.nodes.get(to) });
+  };
   assert.equal(advice("a", "home"), undefined);
-  assert.match(advice("home", "a") ?? "", /^home is behind NAT.*--encrypt-data-path'$/);
-  assert.match(advice("home", "bare") ?? "", /install WireGuard on bare/);
+  assert.match(advice("home", "a") ?? "", /^home seems to be behind NAT.*--encrypt-data-path'$/);
+  await make(cluster.control, "secret", { options: { encrypted: "" } });
+  await cluster.settle();
+  assert.equal(advice("home", "a"), undefined);
+  assert.match(advice("home", "bare") ?? "", /^home is behind NAT.*install wireguard-go on bare/);
 });
 
 test("a restore replaces the manager at its address, but not the workers behind the same router", async (t) => {
   const cluster = await TunnelCluster.open(t);
   for (const each of [at("old", "10.0.0.5"), at("home", "192.168.1.2")]) await cluster.register(each);
+  await cluster.update({ encryptDataPath: true });
   await beginHold(cluster.store, { nodeId: "new", advertiseAddr: "10.0.0.5:2377", random: seededRandom(1) });
   assert.deepEqual(cluster.store.view().clusters.all()[0]?.restore?.replacedNodeIds, ["old"]);
 });
