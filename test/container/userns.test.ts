@@ -37,7 +37,12 @@ let committed: Buffer = Buffer.of();
 const files = new ContainerFiles({
   clock,
   dir: join(bed.base, "copies"),
-  images: { derive: async ({ layer }) => ((committed = await buffer(layer ?? Readable.from([]))), "sha256:2") },
+  images: {
+    derive: async ({ layer }) => {
+      committed = await buffer(layer);
+      return "sha256:2";
+    },
+  },
 });
 
 after(async () => {
@@ -126,6 +131,7 @@ test("capabilities cover the container's network, but not its mounts or the host
     Mount.create({ type: Mount_Type.BIND, source: dir, target: "/bind" }),
     volume("bound", "/bound", { volumeOptions }),
     volume("data", "/ro", { readOnly: true }),
+    volume("data", "/part", { volumeSubpath: "new" }),
   ];
   const container = await node.run("sleep 100", {
     container: { ...PRIVATE, tty: true, capabilityAdd: ["ALL"], mounts },
@@ -134,6 +140,7 @@ test("capabilities cover the container's network, but not its mounts or the host
     "ip addr add 10.9.9.9/32 dev lo; ping -c1 127.0.0.1 >/dev/null; hostname x; touch /bind/open/f /dev/console";
   assert.equal(await exec(container, "sh", "-ec", allowed), "0");
   assert.equal(ownerOf(dir, "open/f"), `${ROOT}:${ROOT}`);
+  assert.equal(await exec(container, "stat", "-c", "%u:%g", "/part"), "0 0:0");
   const denied = ["touch /bind/f", "touch /bound/f", "umount /proc/sys", "mount -o remount,rw /ro"];
   assert.equal(await exec(container, "unshare", "-m", "mount", "-t", "tmpfs", "x", "/tmp"), "0");
   for (const command of [...denied, ...denied.map((each) => `unshare -m ${each}`)])

@@ -128,6 +128,15 @@ RUN --network=host awk '{print $2}' /proc/self/uid_map >> /out
   write("context/Dockerfile", dockerfile);
   const flags = ["--secret", `id=key,src=${write("key", "k")}`, "--allow", "network.host"];
   await lab.run("build", "-t", "tsswarm/built:1", ...flags, `${lab.scratch}/context`);
-  const output = await lab.run("run", "--rm", "--userns", "host", "tsswarm/built:1", "sh", "-c", "stat -c %u /out; cat /out");
+  const output = await lab.run(
+    "run",
+    "--rm",
+    "--userns",
+    "host",
+    "tsswarm/built:1",
+    "sh",
+    "-c",
+    "stat -c %u /out; cat /out",
+  );
   assert.deepEqual(output.trim().split("\n").map(Number), [999, ROOT, 999, 0, 0, ROOT]);
 });

@@ -181,8 +181,8 @@ test("a user namespace turns the IDs in mounts, devices and sysctls into the hos
     String(0x20000),
     "100000 200000 65536 /proc/7/ns/user",
     "tmpfs tmpfs /t 0 uid=100001 gid=200002",
-    `/s /v ${0x100000} 0 0`,
-    `/dev/x ${0o20666} 1 2 100000 200044`,
+    "/s /v 1048576 0 0",
+    "/dev/x 8630 1 2 100000 200044",
     "net/ipv4/ping_group_range 200005 265535",
     "5:6",
   ]);
