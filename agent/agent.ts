@@ -6,12 +6,13 @@ import { AssertionError } from "../proto/base/assert.ts";
 import { abortable, childSignal, withDeadline } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { errorText, isSwarmError } from "../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
+import type { NodeTrust } from "../proto/gen/ca-rotation.ts";
 import type { DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
 import type { RoutersService } from "../proto/gen/routes.ts";
@@ -102,7 +103,7 @@ export interface AgentOptions {
   readonly random: Random;
   readonly logger: Logger;
   /** Called whenever a manager sends this node's object (role, availability). */
-  readonly onNode?: (node: NormalizedNode) => void;
+  readonly onNode?: (node: NormalizedNode, trust: NodeTrust | undefined) => void;
 }
 
 export type Connection =
@@ -121,6 +122,8 @@ export class Agent {
   readonly #wake = new Notifier();
   #connection: Connection = { kind: "connecting", error: "" };
   #node: NormalizedNode | undefined;
+  /** Ends the current connection. */
+  #redial = new AbortController();
   /** host:port of the manager to dial next. */
   #next: string | undefined;
   /** The heartbeat period that a manager last requested. */
@@ -201,6 +204,11 @@ export class Agent {
     if (this.#connection.kind === "connected") return;
     this.#next = address;
     this.#wake.raise();
+  }
+
+  /** Replaces the connection to the manager, which ends its streams. Tasks are unaffected. */
+  reconnect(): void {
+    this.#redial.abort(new SwarmError("Unavailable", "the node is reconnecting to the manager"));
   }
 
   /** Call this before `leave`, outside its timeout. Waits for load balancers and for routed tasks' open requests. */
@@ -334,7 +342,11 @@ export class Agent {
     const routing = link.routers && router && { routing: { client: link.routers, router } };
     const networks = link.networks && follower && { client: link.networks, follower, ...routing };
     const images = link.images && this.#options.images && { client: link.images, follower: this.#options.images };
-    const streams = new Streams({ client: link.client, worker: this.#worker, logger, signal });
+    const redial = new AbortController();
+    this.#redial = redial;
+    const child = childSignal(signal);
+    redial.signal.addEventListener("abort", () => child.abort(redial.signal.reason), { once: true });
+    const streams = new Streams({ client: link.client, worker: this.#worker, logger, signal: child.signal });
     executor.connect?.((taskId, until) =>
       link.client.taskFiles({ taskId }, { signal: AbortSignal.any([until, streams.signal]) }),
     );
@@ -368,7 +380,11 @@ export class Agent {
         if (end.kind === "redirect") return end;
         sessionId = end.sessionId;
       }
+    } catch (error) {
+      if (!redial.signal.aborted || error instanceof AssertionError) throw error;
+      return { leaderAddr: address, managers: [] };
     } finally {
+      child.release();
       this.#shutdown.disconnected();
       executor.connect?.(undefined);
       await streams.close();
@@ -387,7 +403,7 @@ export class Agent {
     }
     if (message.node !== undefined) {
       this.#node = normalizeNode(message.node);
-      this.#options.onNode?.(this.#node);
+      this.#options.onNode?.(this.#node, message.trust);
     }
     await this.#managers.replace(message.managers);
     for (const request of message.streams) from.streams.open(request);

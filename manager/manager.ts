@@ -65,6 +65,7 @@ import type { Member } from "./replication/membership.ts";
 import type { RaftStorage } from "./replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./backup/restore.ts";
+import { checkCallKeys } from "./ca/node-keys.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
 import { DashboardRoute } from "./routing/dashboard-route.ts";
@@ -158,15 +159,16 @@ export class Manager implements GroupManager {
       peers,
       onRoles,
       local: (leading) => leading.nodeCa,
-      admit: (context) => checkForwarder(store.view(), context),
-      repeatable: ["getRootCaCertificate"],
+      admit: (context) => {
+        checkForwarder(store.view(), context);
+        checkCallKeys(store.view(), context);
+      },
+      repeatable: ["getRootCaCertificate", "reportNodeCertificate"],
     });
-    // The root certificate never changes, so any manager with state can serve it.
+    // The joining node verifies the root certificate, so any manager with state can serve it.
     const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {
-      const certificatePem = rootCertificate(store.view());
-      return certificatePem === undefined
-        ? nodeCa.getRootCaCertificate(request, context)
-        : Promise.resolve({ certificatePem });
+      const response = rootCertificate(store.view());
+      return response === undefined ? nodeCa.getRootCaCertificate(request, context) : Promise.resolve(response);
     };
     this.#nodeCa = { ...nodeCa, getRootCaCertificate };
     this.#membership = leaderProxy({
@@ -448,9 +450,12 @@ export class Manager implements GroupManager {
     else yield* encryptBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
   }
 
-  certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }> {
+  certifySelf(request: {
+    readonly csrPem: string;
+    readonly issuerDigest: string;
+  }): Promise<{ readonly certPem: string; readonly caPem: string }> {
     const { clock, random } = this.#options;
-    return certifySelf({ view: this.#store.view(), clock, random }, { csrPem, nodeId: this.nodeId });
+    return certifySelf({ view: this.#store.view(), clock, random }, { ...request, nodeId: this.nodeId });
   }
 
   identityChanged(): void {

@@ -167,7 +167,10 @@ export interface GroupManager extends EventSource {
    * Signs a certificate for this node with the CA key that every manager holds, for when all certificates have expired
    * and no manager can be called. Throws PermissionDenied if the local state does not list this node as a manager.
    */
-  certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }>;
+  certifySelf(request: {
+    readonly csrPem: string;
+    readonly issuerDigest: string;
+  }): Promise<{ readonly certPem: string; readonly caPem: string }>;
   /** Reconnects to the other managers after this node's certificate was renewed. */
   identityChanged(): void;
   /** Finishes pending writes and closes the files. Stop `run` first. */

@@ -1,7 +1,7 @@
 // Generates a key and a certificate signing request (PKCS #10, RFC 2986). The request carries only the key, because the
 // cluster assigns the identity. It is encoded by hand to avoid loading a certificate library on every worker.
 
-import { generateKeyPair, sign } from "node:crypto";
+import { createPublicKey, generateKeyPair, sign } from "node:crypto";
 import { promisify } from "node:util";
 import { assert } from "../../proto/base/assert.ts";
 
@@ -24,21 +24,22 @@ export interface KeyAndRequest {
 
 /** Returns an ECDSA P-256 key (PKCS #8) and a request signed with it, both as PEM. */
 export async function newKeyAndRequest(): Promise<KeyAndRequest> {
-  const { privateKey, publicKey } = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
+  const { privateKey } = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
+  return requestFor(privateKey.export({ type: "pkcs8", format: "pem" }).toString());
+}
+
+export function requestFor(keyPem: string): KeyAndRequest {
   const name = der(SEQUENCE, der(SET, der(SEQUENCE, COMMON_NAME, der(UTF8_STRING, Buffer.from("tsswarm-node")))));
   const info = der(
     SEQUENCE,
     der(INTEGER, Buffer.of(0)),
     name,
-    publicKey.export({ type: "spki", format: "der" }),
+    createPublicKey(keyPem).export({ type: "spki", format: "der" }),
     der(ATTRIBUTES),
   );
-  const signature = der(BIT_STRING, Buffer.of(0), sign("sha256", info, privateKey));
+  const signature = der(BIT_STRING, Buffer.of(0), sign("sha256", info, keyPem));
   const request = der(SEQUENCE, info, der(SEQUENCE, ECDSA_WITH_SHA256), signature);
-  return {
-    keyPem: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
-    csrPem: pem("CERTIFICATE REQUEST", request),
-  };
+  return { keyPem, csrPem: pem("CERTIFICATE REQUEST", request) };
 }
 
 /** Encodes one DER value with its tag and length, which must be under 64 KiB. */

@@ -1,6 +1,6 @@
 // Stores a node's identity (key, certificate, root CA and metadata) in `<state>/node/`. Files are replaced atomically
 // and synced. A new key stays in a separate file until its certificate is stored, so one key always matches the
-// certificate.
+// certificate. A root is stored before its certificates and removed after them.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { issuerDigest } from "../../proto/rpc/roots.ts";
 import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../../proto/rpc/tls.ts";
 
 const KEY = "key.pem";
@@ -24,6 +25,8 @@ export interface IdentityInfo {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly role: NodeRoleName;
+  /** Of the root that signed the certificate. */
+  readonly issuerDigest: string;
   /** When the certificate was issued, and when it expires. */
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
@@ -83,10 +86,15 @@ export async function writeNextKey(dir: string, wrapped: string): Promise<void> 
 export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
   const { nodeId, clusterId, role } = identity.info;
   const info = { nodeId, clusterId, role, managers: identity.managers };
-  await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
+  await writeRoots(dir, identity.tls.caPem);
   await writeAtomic(join(dir, METADATA), `${JSON.stringify(info, null, 2)}\n`, PRIVATE);
   await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
   await promoteKey(dir);
+}
+
+/** One of them must have signed the stored certificate. */
+export function writeRoots(dir: string, caPem: string): Promise<void> {
+  return writeAtomic(join(dir, CA), caPem, PRIVATE);
 }
 
 /** Removes the certificate first, because the other files are ignored without it. */
@@ -94,11 +102,11 @@ export async function removeIdentity(dir: string): Promise<void> {
   for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA]) await rm(join(dir, name), { force: true });
 }
 
-/** Throws if the certificate is not a node certificate signed by this root CA. */
+/** Throws if the certificate is not a node certificate signed by one of these roots. */
 export function parseIdentity(pem: { readonly certPem: string; readonly caPem: string }): IdentityInfo {
   const certificate = new X509Certificate(pem.certPem);
-  const root = new X509Certificate(pem.caPem);
-  if (!certificate.verify(root.publicKey)) throw new Error("the certificate is not signed by the cluster's root CA");
+  const issuer = issuerDigest(certificate, pem.caPem);
+  if (issuer === undefined) throw new Error("the certificate is not signed by the cluster's root CA");
   const subject = new Map(certificate.subject.split("\n").map((line) => splitOnce(line)));
   const unit = subject.get("OU");
   const role = unit === ROLE_UNITS.manager ? "manager" : unit === ROLE_UNITS.worker ? "worker" : undefined;
@@ -110,6 +118,7 @@ export function parseIdentity(pem: { readonly certPem: string; readonly caPem: s
     nodeId,
     clusterId,
     role,
+    issuerDigest: issuer,
     issuedAtMs: Date.parse(certificate.validFrom) + DEFAULTS.certBackdateMs,
     expiresAtMs: Date.parse(certificate.validTo),
   };

@@ -8,6 +8,8 @@ import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { NodeTrust } from "../../proto/gen/ca-rotation.ts";
+import { rootDigests, splitCertificates } from "../../proto/rpc/roots.ts";
 import type { NodeRoleName, TlsIdentity } from "../../proto/rpc/tls.ts";
 import {
   type IdentityInfo,
@@ -18,8 +20,9 @@ import {
   readIdentity,
   writeIdentity,
   writeNextKey,
+  writeRoots,
 } from "./files.ts";
-import { type KeyAndRequest, newKeyAndRequest } from "./csr.ts";
+import { type KeyAndRequest, newKeyAndRequest, requestFor } from "./csr.ts";
 
 /** Renewal happens at a random point between these fractions of a certificate's lifetime. */
 const RENEW_FROM = 0.5;
@@ -39,6 +42,11 @@ export interface IssuedIdentity {
 /** Gets a certificate for a request, from a remote manager or from the local CA. */
 export type Issuer = (csrPem: string, signal: AbortSignal) => Promise<IssuedIdentity>;
 
+/** A manager that runs on this node. */
+export interface LocalCa {
+  certifySelf(request: { readonly csrPem: string; readonly issuerDigest: string }): Promise<IssuedIdentity>;
+}
+
 export interface IdentityOptions {
   /** `<state>/node`. */
   readonly dir: string;
@@ -57,6 +65,8 @@ export class NodeIdentity {
   #stored: StoredIdentity;
   /** The role that the cluster last reported. Cleared when a renewal starts. */
   #expected: NodeRoleName | undefined;
+  /** Likewise, the digest of the root that should have signed the certificate. */
+  #expectedIssuer: string | undefined;
 
   private constructor(options: IdentityOptions, stored: StoredIdentity) {
     this.#options = options;
@@ -88,7 +98,7 @@ export class NodeIdentity {
     return this.#stored.info;
   }
 
-  /** For serverCredentials and clientCredentials. Each renewal replaces the object. */
+  /** For serverCredentials and clientCredentials. Each change replaces the object. */
   get tls(): TlsIdentity {
     return this.#stored.tls;
   }
@@ -98,7 +108,7 @@ export class NodeIdentity {
     return this.#stored.managers;
   }
 
-  /** Calls `listener` after each renewal. Returns a function that unsubscribes. */
+  /** Calls `listener` after each renewal and change of roots. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -120,20 +130,69 @@ export class NodeIdentity {
     return this.#renewals.run("", () => this.#renew(issuer, signal));
   }
 
-  async #renew(issuer: Issuer, signal: AbortSignal): Promise<void> {
-    const before = this.#stored;
-    // Clear it first, because a role reported from now on may be newer than the certificate being issued.
-    this.#expected = undefined;
-    const renewed = await obtain(this.#options, { issuer, managers: before.managers, before }, signal);
-    this.#stored = renewed;
+  /**
+   * Stores the roots that the leader names, and has `run` renew a certificate that is from another root than it asks for.
+   * Throws FailedPrecondition if they lack the root of the current certificate.
+   */
+  trust({ issuerDigest, rootsPem }: NodeTrust): Promise<void> {
+    return this.#renewals.run("", async () => {
+      const digests = rootDigests(rootsPem);
+      if (!digests.includes(this.info.issuerDigest))
+        throw new SwarmError("FailedPrecondition", "the leader does not list the root CA of this node's certificate");
+      if (digests.join() !== rootDigests(this.tls.caPem).join()) {
+        await writeRoots(this.#options.dir, rootsPem);
+        this.#options.logger.info("the trusted root CAs changed", { roots: digests.join(" ") });
+        this.#use({ ...this.#stored, tls: { ...this.tls, caPem: rootsPem } });
+      }
+      this.#expectedIssuer = issuerDigest;
+      if (issuerDigest !== this.info.issuerDigest) this.#wake.raise();
+    });
+  }
+
+  /** Like `renew`, but the issuer may have roots that this node does not know. They replace its own. */
+  changeRoots(issuer: Issuer, signal: AbortSignal): Promise<void> {
+    return this.#renewals.run("", async () => {
+      const key = await newKeyAndRequest();
+      const issued = await issuer(key.csrPem, signal);
+      // Both sets stay on disk until the certificate is, so that a crash leaves a matching root.
+      const caPem = [...new Set(splitCertificates(issued.caPem + this.tls.caPem))].join("\n");
+      const before = { ...this.#stored, tls: { ...this.tls, caPem } };
+      const wanted = { issuer: () => Promise.resolve(issued), managers: before.managers, key, before };
+      const stored = await obtain(this.#options, wanted, signal);
+      this.#expectedIssuer = undefined;
+      this.#use({ ...stored, tls: { ...stored.tls, caPem: issued.caPem } });
+      await writeRoots(this.#options.dir, issued.caPem);
+    });
+  }
+
+  #use(stored: StoredIdentity): void {
+    this.#stored = stored;
     for (const listener of this.#listeners) listener();
   }
 
   /**
-   * Renews at a random point in each certificate's lifetime, and whenever the node's role changes. Rejects with the
+   * No peer accepts an expired certificate, and those of the other managers may have expired too. A manager then signs its
+   * own, for the same key, because the leader could not record a new one.
+   */
+  #renewDue(issuer: Issuer, local: LocalCa | undefined, signal: AbortSignal): Promise<void> {
+    if (local === undefined || this.#options.clock.now() < this.info.expiresAtMs) return this.renew(issuer, signal);
+    const own: Issuer = (csrPem) => local.certifySelf({ csrPem, issuerDigest: this.info.issuerDigest });
+    return this.#renewals.run("", () => this.#renew(own, signal, requestFor(this.tls.keyPem)));
+  }
+
+  async #renew(issuer: Issuer, signal: AbortSignal, key?: KeyAndRequest): Promise<void> {
+    const before = this.#stored;
+    // Clear it first, because a role reported from now on may be newer than the certificate being issued.
+    this.#expected = undefined;
+    this.#expectedIssuer = undefined;
+    this.#use(await obtain(this.#options, { issuer, managers: before.managers, key, before }, signal));
+  }
+
+  /**
+   * Renews at a random point in each certificate's lifetime, and whenever the node's role or root changes. Rejects with the
    * signal's reason.
    */
-  async run(issuer: Issuer, signal: AbortSignal): Promise<never> {
+  async run(issuer: Issuer, signal: AbortSignal, local?: () => LocalCa | undefined): Promise<never> {
     const { clock, random, logger } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     for (;;) {
@@ -141,7 +200,7 @@ export class NodeIdentity {
       const { role } = this.info;
       for (let done = false; !done;) {
         try {
-          await this.renew(issuer, signal);
+          await this.#renewDue(issuer, local?.(), signal);
           backoff.reset();
           done = true;
           logger.info("node certificate renewed", { until: new Date(this.info.expiresAtMs).toISOString() });
@@ -160,13 +219,14 @@ export class NodeIdentity {
     }
   }
 
-  /** Resolves at the given wall-clock time, or as soon as the expected role differs from the certificate's. */
+  /** Resolves at the given wall-clock time, or as soon as the expected role or root differs from the certificate's. */
   async #untilDue(atMs: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
       signal.throwIfAborted();
       const leftMs = atMs - clock.now();
       if (leftMs <= 0 || (this.#expected !== undefined && this.#expected !== this.info.role)) return;
+      if (this.#expectedIssuer !== undefined && this.#expectedIssuer !== this.info.issuerDigest) return;
       const cancel = clock.after(Math.min(leftMs, SLEEP_MS_MAX), () => this.#wake.raise());
       try {
         await this.#wake.wait(signal);
@@ -196,8 +256,10 @@ async function obtain(options: IdentityOptions, wanted: Wanted, signal: AbortSig
   const { dir, keyWrapper = PLAIN_KEYS } = options;
   const { keyPem, csrPem } = wanted.key ?? (await newKeyAndRequest());
   const issued = await wanted.issuer(csrPem, signal);
-  const info = checked(issued, wanted.before);
-  const { certPem, caPem, unlockKey = "" } = issued;
+  const { certPem, unlockKey = "" } = issued;
+  // A renewal never changes the roots.
+  const { caPem } = wanted.before?.tls ?? issued;
+  const info = checked({ certPem, caPem }, wanted.before);
   // Not stored earlier, because a key that turns out to be a manager's must never reach the disk unwrapped.
   await writeNextKey(dir, await keyWrapper.wrap(keyPem, { role: info.role, unlockKey }));
   const stored = { tls: { certPem, keyPem, caPem }, info, managers: wanted.managers };
@@ -205,7 +267,7 @@ async function obtain(options: IdentityOptions, wanted: Wanted, signal: AbortSig
   return stored;
 }
 
-/** Rejects a renewed certificate that changes the node, the cluster or the root CA. */
+/** Rejects a renewed certificate that changes the node or the cluster, or is from another root CA. */
 function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): IdentityInfo {
   let info: IdentityInfo;
   try {
@@ -215,14 +277,10 @@ function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): Id
       cause: error,
     });
   }
-  const same =
-    before === undefined ||
-    (info.nodeId === before.info.nodeId &&
-      info.clusterId === before.info.clusterId &&
-      issued.caPem === before.tls.caPem);
+  const same = before === undefined || (info.nodeId === before.info.nodeId && info.clusterId === before.info.clusterId);
   if (same) return info;
   throw new SwarmError(
     "Internal",
-    `the manager sent a certificate for node ${info.nodeId} that does not match this node, cluster or root CA`,
+    `the manager sent a certificate for node ${info.nodeId} that does not match this node or cluster`,
   );
 }

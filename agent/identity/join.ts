@@ -2,22 +2,24 @@
 // only to a manager whose root CA matches the digest in the token.
 
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { NodeCaService } from "../../proto/gen/ca.ts";
+import { type IssueNodeCertificateResponse, NodeCaService } from "../../proto/gen/ca.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../proto/model/join-token.ts";
+import { LEVEL } from "../../proto/model/levels.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../proto/rpc/channel.ts";
-import type { Client } from "../../proto/rpc/methods.ts";
+import type { CallOptions, Client } from "../../proto/rpc/methods.ts";
+import { isEndorsed, splitCertificates } from "../../proto/rpc/roots.ts";
 import {
   type ClientSecurity,
   anonymousCredentials,
-  certificateDigest,
   checkRoot,
   clientCredentials,
   uncheckedCredentials,
 } from "../../proto/rpc/tls.ts";
 import type { KeyAndRequest } from "./csr.ts";
 import { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity.ts";
+import type { Reporter } from "./trust.ts";
 
 /** Opens a channel to host:port. In production this is `tlsChannel`. */
 export type Dial = (address: string, security: ClientSecurity) => RpcChannel;
@@ -31,6 +33,13 @@ export interface JoinOptions extends IdentityOptions {
   readonly dial: Dial;
   /** From `JoinKey`. A new key by default. */
   readonly key?: KeyAndRequest;
+}
+
+type TokenOptions = Pick<JoinOptions, "dial" | "remotes" | "token">;
+
+interface Managers {
+  readonly addresses: () => readonly string[];
+  readonly dial: Dial;
 }
 
 const REPLY_TIMEOUT_MS = 5_000;
@@ -47,38 +56,73 @@ type CaClient = Client<typeof NodeCaService>;
  * Unavailable if no manager responds, or the error with which a manager rejected the request.
  */
 export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<NodeIdentity> {
-  const { caDigest } = parseJoinToken(options.token);
-  if (options.remotes.length === 0 || options.remotes.length > REMOTES_MAX)
-    throw new SwarmError("InvalidArgument", `specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
-  const issuer: Issuer = (csrPem, until) =>
-    firstResponse(options.remotes, until, async (address) => {
-      const caPem = await fetchRoot(options.dial, { address, caDigest, signal: until });
-      const security = anonymousCredentials({ caPem });
-      const request = { csrPem, token: options.token.trim(), availability: options.availability };
-      return issueFrom(options.dial(address, security), { request, signal: until, caDigest });
-    });
+  const { availability } = options;
+  const issuer = tokenIssuer(options, (client, request, call) =>
+    client.issueNodeCertificate({ ...request, availability, level: LEVEL }, call),
+  );
   return NodeIdentity.create(options, { issuer, managers: options.remotes, key: options.key }, signal);
+}
+
+/** Gets a certificate under the node's ID from its cluster, which was restored with another root CA. */
+export function rejoinCluster(identity: NodeIdentity, options: TokenOptions, signal: AbortSignal): Promise<void> {
+  const { clusterId, nodeId } = identity.info;
+  const issuer = tokenIssuer(options, (client, request, call) =>
+    client.rejoinNode({ ...request, clusterId, nodeId }, call),
+  );
+  return identity.changeRoots(issuer, signal);
+}
+
+function tokenIssuer(
+  { dial, remotes, token }: TokenOptions,
+  send: (
+    client: CaClient,
+    request: { readonly csrPem: Uint8Array; readonly token: string },
+    call: CallOptions,
+  ) => Promise<IssueNodeCertificateResponse>,
+): Issuer {
+  const { caDigest } = parseJoinToken(token);
+  if (remotes.length === 0 || remotes.length > REMOTES_MAX)
+    throw new SwarmError("InvalidArgument", `specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
+  return (csrPem, signal) =>
+    firstResponse(remotes, signal, async (address) => {
+      const caPem = await fetchRoots(dial, { address, caDigest, signal });
+      const request = { csrPem: Buffer.from(csrPem), token: token.trim() };
+      const issued = issuedIdentity(
+        await over(dial(address, anonymousCredentials({ caPem })), (client) =>
+          send(client, request, { signal, timeoutMs: ISSUE_TIMEOUT_MS }),
+        ),
+      );
+      checkRoot(issued.caPem, { caDigest, peer: address });
+      return issued;
+    });
 }
 
 /**
  * Returns an issuer that renews with the node's current certificate, at the managers that `addresses` returns at that
  * time.
  */
-export function renewingIssuer(
-  identity: () => NodeIdentity,
-  network: { readonly addresses: () => readonly string[]; readonly dial: Dial },
-): Issuer {
+export function renewingIssuer(identity: () => NodeIdentity, network: Managers): Issuer {
   return (csrPem, signal) =>
     firstResponse(network.addresses().slice(0, REMOTES_MAX), signal, (address) => {
-      const { tls } = identity();
-      const request = { csrPem, token: "", availability: NodeSpec_Availability.ACTIVE };
-      const caDigest = certificateDigest(tls.caPem);
-      return issueFrom(network.dial(address, clientCredentials(tls)), { request, signal, caDigest });
+      const request = { csrPem: Buffer.from(csrPem), token: "", availability: NodeSpec_Availability.ACTIVE };
+      return over(network.dial(address, clientCredentials(identity().tls)), async (client) =>
+        issuedIdentity(await client.issueNodeCertificate(request, { signal, timeoutMs: ISSUE_TIMEOUT_MS })),
+      );
     });
 }
 
-/** Fetches the root CA certificate from `address`, and verifies it against the digest. */
-async function fetchRoot(
+export function certificateReporter(network: Managers): Reporter {
+  return async (tls, report, signal) => {
+    await firstResponse(network.addresses().slice(0, REMOTES_MAX), signal, (address) =>
+      over(network.dial(address, clientCredentials(tls)), (client) =>
+        client.reportNodeCertificate(report, { signal, timeoutMs: ISSUE_TIMEOUT_MS }),
+      ),
+    );
+  };
+}
+
+/** Fetches the root CA certificate from `address`, and verifies it against the digest. Adds the next root if it is endorsed. */
+async function fetchRoots(
   dial: Dial,
   from: { readonly address: string; readonly caDigest: string; readonly signal: AbortSignal },
 ): Promise<string> {
@@ -86,9 +130,12 @@ async function fetchRoot(
   try {
     const client: CaClient = createClient(NodeCaService, channel);
     const answer = await client.getRootCaCertificate({}, { signal: from.signal, timeoutMs: REPLY_TIMEOUT_MS });
-    const caPem = Buffer.from(answer.certificatePem).toString();
+    // The digest covers only one certificate, so no other may be trusted with it.
+    const [caPem = ""] = splitCertificates(Buffer.from(answer.certificatePem).toString());
     checkRoot(caPem, { caDigest: from.caDigest, peer: from.address });
-    return caPem;
+    const { endorsement: signature, nextCertificatePem: pem } = answer;
+    const hasNext = pem !== undefined && signature !== undefined && isEndorsed({ pem, signature }, caPem);
+    return hasNext ? `${caPem}\n${Buffer.from(pem).toString()}` : caPem;
   } catch (error) {
     // Every tsswarm release has this call.
     if (!isSwarmError(error, "FailedPrecondition") || !error.message.includes("does not know this call")) throw error;
@@ -103,30 +150,20 @@ async function fetchRoot(
   }
 }
 
-async function issueFrom(
-  channel: RpcChannel,
-  request: {
-    readonly request: {
-      readonly csrPem: string;
-      readonly token: string;
-      readonly availability: NodeSpec_Availability;
-    };
-    readonly signal: AbortSignal;
-    readonly caDigest: string;
-  },
-): Promise<IssuedIdentity> {
+async function over<T>(channel: RpcChannel, call: (client: CaClient) => Promise<T>): Promise<T> {
   try {
-    const client: CaClient = createClient(NodeCaService, channel);
-    const answer = await client.issueNodeCertificate(
-      { ...request.request, csrPem: Buffer.from(request.request.csrPem) },
-      { signal: request.signal, timeoutMs: ISSUE_TIMEOUT_MS },
-    );
-    const caPem = Buffer.from(answer.caCertificatePem).toString();
-    checkRoot(caPem, { caDigest: request.caDigest, peer: channel.peer });
-    return { certPem: Buffer.from(answer.certificatePem).toString(), caPem, unlockKey: answer.unlockKey };
+    return await call(createClient(NodeCaService, channel));
   } finally {
     channel.close();
   }
+}
+
+function issuedIdentity({ caCertificatePem, certificatePem, unlockKey }: IssueNodeCertificateResponse): IssuedIdentity {
+  return {
+    certPem: Buffer.from(certificatePem).toString(),
+    caPem: Buffer.from(caCertificatePem).toString(),
+    unlockKey,
+  };
 }
 
 /** Tries each address until one responds. A rejection counts as a response. */

@@ -45,6 +45,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["List the nodes' public keys", "tsswarm swarm tunnel-key"],
     ["Replace every node's key", "tsswarm swarm tunnel-key --rotate"],
   ],
+  "swarm ca": [
+    ["Replace the root CA with a new one", "tsswarm swarm ca --rotate"],
+    ["Replace it with your own", "tsswarm swarm ca --rotate --ca-cert ca.pem --ca-key ca-key.pem"],
+  ],
   "swarm join": [
     [
       "Join with a token from 'tsswarm swarm join-token' on a manager",

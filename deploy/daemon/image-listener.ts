@@ -11,7 +11,7 @@ import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { type RpcChannel, tlsChannel } from "../../proto/rpc/channel.ts";
 import { RpcServer } from "../../proto/rpc/server.ts";
-import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
+import { TlsCallers } from "../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { VOLUME_PIPE } from "../../proto/rpc/volume-pipe.ts";
 import { joinHostPort, splitHostPort } from "./addresses.ts";
@@ -71,14 +71,18 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   };
   if (port === 0) return leave;
   const credentials = serverCredentials(() => identity.tls);
+  const callers = new TlsCallers(() => identity.tls.caPem);
   const server = new RpcServer({
     logger: logger.child("images"),
-    callerOf: tlsCallerOf,
+    callerOf: callers.callerOf,
     pingTimeoutMs: PING_TIMEOUT_MS,
   });
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
   server.add(VOLUME_PIPE, volumeJobs.handlers, { pipe: ["worker", "manager"] });
-  const forget = identity.onChange(() => credentials.reload());
+  const forget = identity.onChange(() => {
+    credentials.reload();
+    callers.closeUntrusted();
+  });
   const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials));
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.

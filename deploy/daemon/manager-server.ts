@@ -11,7 +11,7 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { type RouteConnection, RpcServer } from "../../proto/rpc/server.ts";
-import { tlsCallerOf } from "../../proto/rpc/tls-caller.ts";
+import { TlsCallers } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import { joinHostPort, localListenerAddr, splitHostPort } from "./addresses.ts";
 import type { NodeLock } from "./autolock/node-lock.ts";
@@ -169,8 +169,12 @@ interface Listener {
 
 function createListener({ addresses, api, clock, identity, logger, options, random }: ManagerServerOptions): Listener {
   const credentials = serverCredentials(() => identity.tls);
-  const unsubscribe = identity.onChange(() => credentials.reload());
-  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: tlsCallerOf });
+  const callers = new TlsCallers(() => identity.tls.caPem);
+  const unsubscribe = identity.onChange(() => {
+    credentials.reload();
+    callers.closeUntrusted();
+  });
+  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: callers.callerOf });
   let port: ClusterPort | undefined;
   let dashboard: DashboardSwitch | undefined;
   const route: RouteConnection = (socket, toNodes) => (port === undefined ? toNodes() : port.route(socket, toNodes));

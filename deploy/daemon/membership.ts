@@ -2,7 +2,7 @@
 // opens on join or when the daemon starts as a member, and closes on leave or shutdown. Role changes do not affect
 // tasks.
 
-import { type Agent, type Issuer, type NodeIdentity, renewingIssuer } from "../../agent/index.ts";
+import { type Agent, type Issuer, type NodeIdentity, TrustFollower, certificateReporter, renewingIssuer } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { childSignal } from "../../proto/base/abort.ts";
@@ -145,20 +145,19 @@ export class Membership {
 
   #run(): void {
     const { identity } = this;
-    const others = this.#issuer;
-    const issuer: typeof others = (csrPem, signal) => {
-      const { manager } = this;
-      const hasExpired = this.#options.clock.now() >= identity.info.expiresAtMs;
-      // No peer accepts an expired certificate, and the other managers' certificates may have expired too.
-      return hasExpired && manager !== undefined ? manager.certifySelf(csrPem) : others(csrPem, signal);
-    };
     const unsubscribe = identity.onChange(() => this.#roleChanged.raise());
     this.#group.signal.addEventListener("abort", unsubscribe, { once: true });
+    const report = certificateReporter({ addresses: () => this.#issuers(), dial: this.#dial });
+    const follower = new TrustFollower({ ...this.#options, report, onRootDropped: () => this.agent.reconnect() });
     this.#nodeAgent.connect({
       dial: (address) => this.#dial(address, clientCredentials(identity.tls)),
-      onNode: (node) => identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker"),
+      onNode: (node, trust) => {
+        identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker");
+        follower.take(trust, node.certificate);
+      },
     });
-    this.#group.spawn((signal) => identity.run(issuer, signal));
+    this.#group.spawn((signal) => identity.run(this.#issuer, signal, () => this.manager));
+    this.#group.spawn((signal) => follower.run(signal));
     this.#group.spawn((signal) => this.#followRole(signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
   }

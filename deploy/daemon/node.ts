@@ -29,9 +29,7 @@ import type {
 } from "../../proto/gen/local.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { parseJoinToken } from "../../proto/model/join-token.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
-import { certificateDigest } from "../../proto/rpc/tls.ts";
 import { managerAddr } from "./addresses.ts";
 import { NodeLock, lockedError } from "./autolock/node-lock.ts";
 import { type LockedNode, startIfLocked } from "./autolock/start-locked.ts";
@@ -49,6 +47,7 @@ import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts
 import { Membership } from "./membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
 import { joinRaftGroup } from "./raft-group.ts";
+import { recertify } from "./rejoin.ts";
 
 /** How long `swarm join` waits for the first session. The join itself has already succeeded. */
 const FIRST_SESSION_MS = 10_000;
@@ -56,12 +55,6 @@ const FIRST_SESSION_MS = 10_000;
 const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
 const SHUTTING_DOWN = "this node is shutting down; restart tsswarmd first";
-
-/** Reports whether a node that cannot reach any manager is joining its own cluster again. */
-function isRejoin({ agent, identity }: Membership, token: string): boolean {
-  if (agent.connection.kind === "connected") return false;
-  return parseJoinToken(token).caDigest === certificateDigest(identity.tls.caPem);
-}
 
 export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
@@ -242,7 +235,8 @@ export class SwarmNode {
   join(request: SwarmJoinRequest, signal: AbortSignal): Promise<SwarmJoinResponse> {
     return this.#exclusively(async () => {
       const found = this.#membership;
-      if (found !== undefined && isRejoin(found, request.token)) return this.#rejoin(found, request, signal);
+      if (found !== undefined && found.agent.connection.kind !== "connected")
+        return this.#rejoin(found, request, signal);
       this.#requireNoCluster();
       const { token, availability } = request;
       const remotes = request.remoteAddrs.map((addr) => managerAddr(addr));
@@ -357,13 +351,11 @@ export class SwarmNode {
     return membership;
   }
 
-  /** Reconnects with the existing identity after the managers' addresses have changed. */
-  async #rejoin(
-    membership: Membership,
-    { remoteAddrs }: SwarmJoinRequest,
-    signal: AbortSignal,
-  ): Promise<SwarmJoinResponse> {
+  /** Reconnects under the existing ID after the managers' addresses or root CA have changed. */
+  async #rejoin(membership: Membership, request: SwarmJoinRequest, signal: AbortSignal): Promise<SwarmJoinResponse> {
     const { agent, identity } = membership;
+    const { remoteAddrs } = request;
+    await recertify(membership, request, signal);
     await agent.learn(remoteAddrs.map((addr) => managerAddr(addr)));
     await this.#untilSession(membership, signal);
     const { nodeId, role } = identity.info;

@@ -6,6 +6,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
+import { firstCertificate, nodeTrust, signingRoot } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
@@ -38,12 +39,8 @@ export async function restoreGroup(
       "InvalidArgument",
       "the backup cannot be used: it does not contain the cluster named in its header",
     );
-  const { caCertPem, caKeyPem, joinTokenWorker } = cluster.rootCa;
-  const caCertificatePem = Buffer.from(caCertPem).toString();
-  const authority = await Authority.open(
-    { clock, random },
-    { keyPem: Buffer.from(caKeyPem).toString(), certPem: caCertificatePem },
-  );
+  const { rootCa } = cluster;
+  const authority = await Authority.openStored({ clock, random }, signingRoot(rootCa));
   const issued = await authority.issue(request.csrPem, {
     nodeId: request.nodeId,
     role: "manager",
@@ -67,6 +64,7 @@ export async function restoreGroup(
       managerStatus: { addr: advertiseAddr, leader: false, reachability: ManagerStatus_Reachability.UNKNOWN },
       certExpiresAtMs: issued.notAfterMs,
       unlockKeyGeneration: cluster.autolock?.generation,
+      certificate: firstCertificate(rootCa, issued.keyHash),
     };
     if (known === undefined) tx.nodes.create(self);
     else tx.nodes.update(self);
@@ -75,6 +73,7 @@ export async function restoreGroup(
     // They may have been used or revoked since the backup.
     for (const token of tx.joinTokens.all()) tx.joinTokens.update(revoked(token, "a restore from a backup"));
   });
+  await forgetNodeKeys(draft, request.nodeId);
   await endDeployments(draft);
   await suspendRestoredUsers(draft);
   await beginNewSeries(draft, random);
@@ -89,12 +88,19 @@ export async function restoreGroup(
       nodeId: request.nodeId,
       clusterId: cluster.id,
       certificatePem: issued.certPem,
-      caCertificatePem,
+      caCertificatePem: nodeTrust(rootCa).rootsPem,
       certExpiresAtMs: issued.notAfterMs,
-      joinTokenWorker,
+      joinTokenWorker: rootCa.joinTokenWorker,
       unlockKey: cluster.autolock?.key ?? "",
     },
   };
+}
+
+/** Nodes may have replaced their keys since the backup, and the cluster its root. */
+async function forgetNodeKeys(draft: Store, ownId: string): Promise<void> {
+  for (const node of draft.view().nodes.all())
+    if (node.id !== ownId)
+      await draft.update((tx) => tx.nodes.update({ ...node, certificate: undefined, mayRejoin: true }));
 }
 
 /**

@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
+import type { RejoinNodeRequest } from "../../proto/gen/ca.ts";
 import type { JoinTokenUse } from "../../proto/gen/join-tokens.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { JOIN_TOKEN_LENGTH_MAX } from "../../proto/model/join-token.ts";
@@ -61,7 +62,7 @@ export function storeAdmitted(
   if (before?.id !== admitted.node?.id) throw notAppliedError("an earlier attempt of this join has changed; try again");
   if (before !== undefined) {
     const spec = { ...before.spec, availability: node.spec.availability };
-    tx.nodes.update({ ...before, spec, certExpiresAtMs: node.certExpiresAtMs });
+    tx.nodes.update({ ...before, spec, certExpiresAtMs: node.certExpiresAtMs, certificate: node.certificate });
     return;
   }
   checkRoomFor(tx, node.role);
@@ -73,6 +74,25 @@ export function storeAdmitted(
     uses: stored.uses + (retried === undefined ? 1 : 0),
     recentUses: [...stored.recentUses.filter((each) => each !== retried), use].slice(-RECENT_USES_MAX),
   });
+}
+
+/** Returns the node whose ID the request may take. Throws PermissionDenied or FailedPrecondition with the reason. */
+export function rejoining(view: ReadTx, request: RejoinNodeRequest, nowMs: number): NormalizedNode {
+  admit(view, request, nowMs);
+  const refused = (why: string): SwarmError => new SwarmError("FailedPrecondition", why);
+  if (view.clusters.get(request.clusterId) === undefined) throw refused("the token is for another cluster");
+  const node = view.nodes.get(request.nodeId);
+  if (node === undefined) throw refused("the node was removed, or joined after the restored backup was made");
+  if (node.mayRejoin !== true) throw refused("only a node that has not connected since a restore can rejoin");
+  if (node.role !== NodeRole.WORKER) throw refused("the node was promoted after the restore; demote it first");
+  return node;
+}
+
+/** Its key is recorded when it reports, so that a node that never got the response can try again. */
+export function storeRejoined(tx: WriteTx, request: RejoinNodeRequest, certExpiresAtMs: number): void {
+  tx.nodes.update({ ...rejoining(tx, request, tx.atMs), certExpiresAtMs, certificate: undefined });
+  const { stored } = admit(tx, request, tx.atMs);
+  if (stored !== undefined) tx.joinTokens.update({ ...stored, uses: stored.uses + 1 });
 }
 
 /** Lets a node that removes itself before it has connected retry its join. No other key gets the use. */

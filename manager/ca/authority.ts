@@ -3,16 +3,26 @@
 // cluster.
 
 import "reflect-metadata";
-import { X509Certificate, webcrypto } from "node:crypto";
+import { X509Certificate, createPrivateKey, webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
+import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { StoredRoot } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { issuerDigest, keyHashOf } from "../../proto/rpc/roots.ts";
 import { type NodeRoleName, ROLE_UNITS, certificateDigest } from "../../proto/rpc/tls.ts";
 
 export const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 export const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
+/** The curves that a root may have, from OpenSSL's names to those of Web Crypto. */
+export const NAMED_CURVES: Readonly<Record<string, string>> = {
+  prime256v1: "P-256",
+  secp384r1: "P-384",
+  secp521r1: "P-521",
+};
+const RSA = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" } as const;
 const ROOT_LIFE_MS = 20 * 365 * 86_400_000;
 const SERIAL_BYTES = 16;
 /** In PEM characters. A request with a P-256 key has about 450. */
@@ -36,6 +46,7 @@ export interface CertificateSubject {
 export interface IssuedCertificate {
   readonly certPem: string;
   readonly notAfterMs: number;
+  readonly keyHash: string;
 }
 
 export interface CaSources {
@@ -83,10 +94,18 @@ export class Authority {
     sources: CaSources,
     root: { readonly keyPem: string; readonly certPem: string },
   ): Promise<Authority> {
-    const key = await webcrypto.subtle.importKey("pkcs8", x509.PemConverter.decodeFirst(root.keyPem), CURVE, false, [
-      "sign",
-    ]);
+    const namedCurve = NAMED_CURVES[createPrivateKey(root.keyPem).asymmetricKeyDetails?.namedCurve ?? ""];
+    const algorithm = namedCurve === undefined ? RSA : { ...CURVE, namedCurve };
+    const der = x509.PemConverter.decodeFirst(root.keyPem);
+    const key = await webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
     return new Authority(sources, { certificate: new x509.X509Certificate(root.certPem), key });
+  }
+
+  static openStored(sources: CaSources, { caCertPem, caKeyPem }: StoredRoot): Promise<Authority> {
+    return Authority.open(sources, {
+      keyPem: Buffer.from(caKeyPem).toString(),
+      certPem: Buffer.from(caCertPem).toString(),
+    });
   }
 
   /**
@@ -100,6 +119,11 @@ export class Authority {
     const unit = ROLE_UNITS[subject.role];
     const notAfterMs = Math.min(now + subject.expiryMs, this.#root.notAfter.getTime());
     const { KeyUsageFlags } = x509;
+    // Tools derive this identifier from the key in different ways.
+    const { keyId } = defined(
+      this.#root.getExtension(x509.SubjectKeyIdentifierExtension) ?? undefined,
+      "a root's key ID",
+    );
     const certificate = await x509.X509CertificateGenerator.create(
       {
         serialNumber: serial(random),
@@ -109,7 +133,7 @@ export class Authority {
         notAfter: new Date(notAfterMs),
         publicKey,
         signingKey: this.#key,
-        signingAlgorithm: SIGNATURE,
+        signingAlgorithm: this.#key.algorithm.name === RSA.name ? RSA : SIGNATURE,
         extensions: [
           new x509.BasicConstraintsExtension(false, undefined, true),
           new x509.KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
@@ -119,20 +143,22 @@ export class Authority {
             { type: "dns", value: subject.nodeId },
           ]),
           await x509.SubjectKeyIdentifierExtension.create(publicKey, false, webcrypto),
-          await x509.AuthorityKeyIdentifierExtension.create(this.#root.publicKey, false, webcrypto),
+          new x509.AuthorityKeyIdentifierExtension(keyId),
         ],
       },
       webcrypto,
     );
-    return { certPem: certificate.toString("pem"), notAfterMs: certificate.notAfter.getTime() };
+    const certPem = certificate.toString("pem");
+    const keyHash = keyHashOf(new X509Certificate(certPem).publicKey);
+    return { certPem, notAfterMs: certificate.notAfter.getTime(), keyHash };
   }
 }
 
-/** Returns the subject of a certificate (DER) if this root (PEM) signed it. Does not check expiry. */
+/** Returns the subject of a certificate (DER) if one of these roots signed it. Does not check expiry. */
 export function certifiedNode(
   der: Uint8Array,
-  rootPem: Uint8Array,
-): { readonly nodeId: string; readonly clusterId: string } | undefined {
+  rootsPem: string,
+): { readonly nodeId: string; readonly clusterId: string; readonly keyHash: string } | undefined {
   let certificate: X509Certificate;
   try {
     certificate = new X509Certificate(der);
@@ -140,10 +166,11 @@ export function certifiedNode(
     // The bytes are not a certificate.
     return undefined;
   }
-  if (!certificate.verify(new X509Certificate(rootPem).publicKey)) return undefined;
+  if (issuerDigest(certificate, rootsPem) === undefined) return undefined;
   const subject = certificate.toLegacyObject().subject as { readonly CN?: unknown; readonly O?: unknown };
   const { CN: nodeId, O: clusterId } = subject;
-  return typeof nodeId === "string" && typeof clusterId === "string" ? { nodeId, clusterId } : undefined;
+  const keyHash = keyHashOf(certificate.publicKey);
+  return typeof nodeId === "string" && typeof clusterId === "string" ? { nodeId, clusterId, keyHash } : undefined;
 }
 
 async function requestedKey(csrPem: string): Promise<x509.PublicKey> {

@@ -3,9 +3,11 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { RootRotationRequest } from "../../proto/gen/ca-rotation.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
+import { CA_ROTATION } from "../../proto/model/ca-rotation.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedEncryption } from "../../proto/model/network/encryption.ts";
 import { storedIsolation } from "../../proto/model/network/isolation.ts";
@@ -18,12 +20,13 @@ import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import { storedSettings } from "../../proto/model/swarm-settings.ts";
 import { nextAutolock } from "./unlock-key.ts";
 import type { Store } from "../store/store.ts";
-import type { ReadTx } from "../store/tx.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
 import { checkEncryptionSettings, nextKeyGeneration } from "./networks/encryption.ts";
 import type { TunnelDeps } from "./networks/tunnel.ts";
 import { redactFor } from "./redact.ts";
 import { checkRouterSettings } from "./routes/settings.ts";
+import { checkEveryNode } from "./services/older-nodes.ts";
 import { fieldError } from "./validate/fields.ts";
 import { checkNewPools } from "./validate/pools.ts";
 import { checkVersion } from "./versions.ts";
@@ -34,6 +37,11 @@ export interface ClusterDeps extends TunnelDeps {
   readonly random: Random;
   /** Returns the root CA with new join tokens for these roles. */
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
+  /** See manager/ca/rotation.ts. Absent if this manager cannot rotate the root. */
+  readonly prepareRotation?: (
+    current: RootCa,
+    request: RootRotationRequest,
+  ) => Promise<(tx: WriteTx, cluster: NormalizedCluster) => void>;
 }
 
 export function getCluster({ store }: ClusterDeps, context: CallContext): Cluster {
@@ -46,8 +54,10 @@ export async function updateCluster(
   request: UpdateClusterRequest,
   context: CallContext,
 ): Promise<Cluster> {
-  const { rotateTokens, store } = deps;
+  const { prepareRotation, rotateTokens, store } = deps;
   if (request.spec !== undefined) validateClusterSpec(request.spec);
+  const startRotation =
+    request.rotateRoot && (await prepareRotation?.(theCluster(store.view()).rootCa, request.rotateRoot));
   await store.update((tx) => {
     const cluster = theCluster(tx);
     checkVersion({ found: cluster.meta.version, requested: request.version });
@@ -69,6 +79,9 @@ export async function updateCluster(
     for (const token of tx.joinTokens.all())
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));
+    if (startRotation === undefined) return;
+    checkEveryNode(tx, CA_ROTATION);
+    startRotation(tx, theCluster(tx));
   });
   return redactFor(context, "cluster", theCluster(store.view()));
 }

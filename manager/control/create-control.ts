@@ -51,6 +51,7 @@ import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
+import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
 
@@ -100,6 +101,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getCurrentUser: asHandler((_request, context) => currentUser(context)),
     updateUser: (request) => updateUser(store, request),
     rotateUser: (request, context) => rotateUser(deps, request, context),
+    rotateUserCa: (_request, context) => rotateUserCa(deps, context),
     removeUser: ({ ref }) => removeUser(store, ref),
 
     setWebhook: (request, context) => setWebhook(deps, request, context),

@@ -4,6 +4,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import { equalValues } from "../../proto/base/equal.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -19,6 +20,7 @@ import type {
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
 import type { RoutersService } from "../../proto/gen/routes.ts";
 import type { NodeTunnel } from "../../proto/gen/tunnel-control.ts";
+import { NODE_KEYS, nodeTrust } from "../../proto/model/ca-rotation.ts";
 import { LOG_CONFIG } from "../../proto/model/features.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
@@ -227,7 +229,7 @@ export class Dispatcher {
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
       await this.#writer.write([ready]);
-      let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks"> | undefined;
+      let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "trust"> | undefined;
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
@@ -242,10 +244,15 @@ export class Dispatcher {
         const fresh = open.filter((each) => !announced.has(each.streamId));
         announced = new Set(open.map((each) => each.streamId));
         const isMoving = this.#options.hasMovingTasks?.(store.view(), node) === true ? true : undefined;
+        const [cluster] = store.view().clusters.all();
+        const trust = cluster && cluster.needsLevel >= NODE_KEYS.level ? nodeTrust(cluster.rootCa) : undefined;
         const isReported =
-          reported?.node === node && reported.managers === this.#managers && reported.hasMovingTasks === isMoving;
+          reported?.node === node &&
+          reported.managers === this.#managers &&
+          reported.hasMovingTasks === isMoving &&
+          equalValues(reported.trust, trust);
         if (fresh.length > 0 || !isReported) {
-          reported = { node, managers: this.#managers, hasMovingTasks: isMoving };
+          reported = { node, managers: this.#managers, hasMovingTasks: isMoving, trust };
           yield { ...reported, sessionId: session.id, streams: fresh, leaderAddr: "", wantsTasks };
         }
         await session.changed.wait(stream.signal);

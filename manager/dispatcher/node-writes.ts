@@ -21,10 +21,19 @@ export function nodeReady(
     const status = { state: NodeStatus_State.READY, message: "", addr: seen.addr };
     const same =
       description === node.description &&
+      node.mayRejoin === undefined &&
       node.status.state === status.state &&
       node.status.message === "" &&
       node.status.addr === seen.addr;
-    return same ? node : { ...node, description, status, tunnelKeyGeneration: keyGeneration(tx, node, description) };
+    return same
+      ? node
+      : {
+          ...node,
+          description,
+          status,
+          mayRejoin: undefined,
+          tunnelKeyGeneration: keyGeneration(tx, node, description),
+        };
   });
 }
 

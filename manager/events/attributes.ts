@@ -3,6 +3,7 @@
 
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { VolumeRestore_Phase } from "../../proto/gen/backups.ts";
+import { RootRotation_Phase } from "../../proto/gen/ca-rotation.ts";
 import { backupErrorOf } from "../../proto/model/volume/backup-health.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
@@ -40,7 +41,14 @@ export interface Outline {
 export type Find = <K extends Kind>(kind: K, id: string) => Objects[K] | undefined;
 
 export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) => Outline } = {
-  cluster: ({ spec }) => ({ type: "cluster", about: { name: spec.name } }),
+  cluster: ({ rootCa: { caDigest, rotation }, spec }) => ({
+    type: "cluster",
+    about: { name: spec.name },
+    facts: {
+      root: caDigest,
+      rotation: rotation === undefined ? "none" : enumValueName(RootRotation_Phase, rotation.phase),
+    },
+  }),
   node: ({ description, role, spec, status }) => ({
     type: "node",
     about: { name: description.hostname },

@@ -15,6 +15,7 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
+import { driveRotations, prepareRotation } from "../ca/rotation.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
 import type { AcmeHttp } from "../certificates/acme.ts";
@@ -149,6 +150,7 @@ export class LeaderServices {
       whyImageIsLost,
       userAuthority: new UserAuthority({ clock, random }),
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
+      prepareRotation: (current, request) => prepareRotation({ clock, random }, current, request),
     };
     this.control = linearizableControl(withAuthors(authorizeControl(createControl(deps), deps)), { log, store });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
@@ -184,6 +186,7 @@ export class LeaderServices {
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => this.#autoscaler.run(stop));
     group.spawn((stop) => roles.run(stop));
+    group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
     const issuer = new CertificateIssuer({
       ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },

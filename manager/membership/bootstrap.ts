@@ -6,6 +6,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Cluster, ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../../proto/gen/specs.ts";
+import { firstCertificate } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { NETWORK_ISOLATION, VOLUME_POLICY } from "../../proto/model/features.ts";
 import { storedEncryption } from "../../proto/model/network/encryption.ts";
@@ -96,6 +97,7 @@ export async function bootstrap(
         managerStatus,
         unlockKeyGeneration: autolock?.generation,
         certExpiresAtMs: issued.notAfterMs,
+        certificate: firstCertificate(rootCa, issued.keyHash),
       }),
     );
   });

@@ -21,13 +21,18 @@ export class DashboardRoute {
     return [...ports].flatMap((port) => hosts.map((host) => new URL(`https://${host}:${port}`).origin));
   }
 
+  /** Changes whenever `identity` does. */
+  rootDigest(): string | undefined {
+    return this.#store.view().clusters.all()[0]?.rootCa.caDigest;
+  }
+
   /** The identity that the dashboard presents to routers. */
   async identity(): Promise<TlsIdentity> {
     const root = defined(this.#store.view().clusters.all()[0]?.rootCa, "a cluster with a route has a root CA");
     return (await dashboardKeys(root)).manager;
   }
 
-  /** Calls the listener when the origins may have changed. Returns a function that unsubscribes. */
+  /** Calls the listener when the origins or the identity may have changed. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void {
     return this.#store.subscribe(({ events }) => {
       if (events.some(({ kind }) => kind === "cluster")) listener();

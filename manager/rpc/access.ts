@@ -65,6 +65,8 @@ export const ACCESS: AccessTable = {
   nodeCa: {
     getRootCaCertificate: ANYONE,
     issueNodeCertificate: [...ANYONE, "expired"],
+    reportNodeCertificate: NODES,
+    rejoinNode: ["anonymous"],
   },
   raftMembership: {
     join: MANAGERS,

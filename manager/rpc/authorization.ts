@@ -5,11 +5,17 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
+import { checkCallKeys } from "../ca/node-keys.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** Throws PermissionDenied if the call was forwarded by a non-manager, unless it is that node's own call. */
-export function checkForwarder(view: ReadTx, { caller, forwardedBy }: CallContext): void {
+/**
+ * Throws PermissionDenied if the call was forwarded by a non-manager, unless it is that node's own call. During a rotation
+ * the old CA key may be stolen, so a certificate also needs a recorded key.
+ */
+export function checkForwarder(view: ReadTx, context: CallContext): void {
+  const { caller, forwardedBy } = context;
+  if (view.clusters.all()[0]?.rootCa.rotation !== undefined) checkCallKeys(view, context);
   if (forwardedBy === undefined || (caller.kind === "node" && caller.nodeId === forwardedBy)) return;
   checkManager(view, forwardedBy);
 }

@@ -199,6 +199,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     secrets: {
       "autolock.key": "never shown",
       "rootCa.caKeyPem": "never shown",
+      "rootCa.rotation.caKeyPem": "never shown",
       "rootCa.joinTokenWorker": "shown to operators",
       "rootCa.joinTokenManager": "shown to operators",
     },

@@ -15,6 +15,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getCurrentUser: "view",
   updateUser: "admin",
   rotateUser: "admin",
+  rotateUserCa: "admin",
   removeUser: "admin",
   setWebhook: "admin",
   listWebhooks: "admin",

@@ -1,5 +1,6 @@
 // Suspends all users when a cluster is recovered. The recovered state may predate a user's removal, a rotation or the
-// loss of a grant, so an admin must confirm each user. Temporary join tokens are revoked for the same reason.
+// loss of a grant, so an admin must confirm each user. Temporary join tokens are revoked for the same reason,
+// and nodes' recorded keys are dropped because they may predate a renewal.
 
 import { defined } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -32,9 +33,14 @@ export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Prom
     .view()
     .joinTokens.all()
     .flatMap((token) => (token.revokedBy === "" ? [revoked(token, "a forced new cluster")] : []));
+  const nodes = store
+    .view()
+    .nodes.all()
+    .flatMap((node) => (node.certificate === undefined ? [] : [{ ...node, certificate: undefined }]));
   const objects: readonly StoreChange["object"][] = [
     ...suspendedUsers(store).map((user) => ({ $case: "user", value: touched(user) }) as const),
     ...tokens.map((token) => ({ $case: "joinToken", value: touched(token) }) as const),
+    ...nodes.map((node) => ({ $case: "node", value: touched(node) }) as const),
   ];
   const { needsLevel } = store;
   return objects.map((object) => ({ changes: [{ action: StoreChange_Action.UPDATE, object }], atMs, needsLevel }));

@@ -2,6 +2,7 @@
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
 import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
+import { CA_FEATURES } from "./ca-rotation.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { TUNNEL_FEATURES } from "./network/features.ts";
 import { VOLUME_FEATURES } from "./volume/features.ts";
@@ -319,6 +320,7 @@ export const FEATURES: readonly Feature[] = [
   SHUTTING_DOWN,
   WEBHOOKS,
   JOIN_TOKENS,
+  ...CA_FEATURES,
   USERS,
   CERTIFICATES,
   ATTACHMENTS,

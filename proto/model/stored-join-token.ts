@@ -7,7 +7,12 @@ export type NormalizedJoinToken = JoinToken & { readonly meta: Meta };
 export type JoinTokenState = "active" | "revoked" | "expired" | "used up";
 
 /** The values of `revokedBy`. Each completes "was revoked by". */
-export type Revocation = "an administrator" | "a rotation" | "a restore from a backup" | "a forced new cluster";
+export type Revocation =
+  | "an administrator"
+  | "a rotation"
+  | "a rotation of the root CA"
+  | "a restore from a backup"
+  | "a forced new cluster";
 
 export const USES_MAX = 100_000;
 

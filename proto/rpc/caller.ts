@@ -21,6 +21,8 @@ export type Caller =
       readonly clusterId: string;
       /** When the certificate was issued, in Unix ms. Absent if another manager forwarded the call. */
       readonly certifiedAtMs?: number;
+      /** Of the key that the caller proved. Absent within a process, and if a manager before 0.3.0 forwarded the call. */
+      readonly keyHash?: string;
       /** The peer's host:port. */
       readonly addr: string;
     };
@@ -43,6 +45,7 @@ export interface CallContext {
   readonly caller: Caller;
   /** ID of the manager that forwarded the call on the caller's behalf. */
   readonly forwardedBy?: string;
+  readonly forwarderKeyHash?: string | undefined;
   /** The stored user, once a user's call has been authorized. */
   readonly user?: NormalizedUser;
 }

@@ -20,7 +20,10 @@ export function callerHeaders(caller: Caller | undefined, user?: string): Metada
 }
 
 /** The caller that a call is handled as. Throws PermissionDenied if a non-manager names another caller. */
-export function originalCaller(caller: Caller, headers: Metadata): Pick<CallContext, "caller" | "forwardedBy"> {
+export function originalCaller(
+  caller: Caller,
+  headers: Metadata,
+): Pick<CallContext, "caller" | "forwardedBy" | "forwarderKeyHash"> {
   const [value] = headers.get(HEADER);
   if (value === undefined) {
     const [user] = caller.kind === "local" ? headers.get(USER_HEADER) : [];
@@ -34,7 +37,11 @@ export function originalCaller(caller: Caller, headers: Metadata): Pick<CallCont
       "InvalidArgument",
       "the forwarded call has no valid caller; check that all managers run the same version",
     );
-  return { caller: original, forwardedBy: caller.nodeId };
+  return {
+    caller: original,
+    forwardedBy: caller.nodeId,
+    ...(caller.keyHash !== undefined && { forwarderKeyHash: caller.keyHash }),
+  };
 }
 
 /** Throws PermissionDenied for a forwarded call. For RPCs that a node may make only for itself. */
@@ -60,5 +67,5 @@ function readCaller(value: string): Caller | undefined {
   if (kind === "expired") return typeof certificate === "string" ? { kind, addr, certificate } : undefined;
   const isRole = role === "worker" || role === "manager";
   if (kind !== "node" || !isRole || typeof nodeId !== "string" || typeof clusterId !== "string") return undefined;
-  return { kind, nodeId, role, clusterId, addr };
+  return { kind, nodeId, role, clusterId, addr, ...(typeof keyHash === "string" && { keyHash }) };
 }

@@ -1,12 +1,14 @@
 // Identifies the peer of a TLS connection by its certificate. A peer without one is anonymous. A bad one is an error,
 // never anonymous.
 
+import { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
 import { type Clock, systemClock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 import { DEFAULTS } from "../model/defaults.ts";
 import type { Caller } from "./caller.ts";
+import { issuerDigest, keyHashOf } from "./roots.ts";
 import { ROLE_UNITS } from "./tls.ts";
 
 type NodeCaller = Extract<Caller, { readonly kind: "node" }>;
@@ -50,8 +52,41 @@ export function tlsCallerOf(call: { getPeer(): string }, clock: Pick<Clock, "now
   }
 }
 
+/** The callers of one listener whose roots can change. A handshake shows only that a root was trusted at the time. */
+export class TlsCallers {
+  readonly #rootsPem: () => string;
+  /** The certificate of each open connection that has made a call with one. */
+  readonly #certificates = new Map<Session, X509Certificate>();
+
+  constructor(rootsPem: () => string) {
+    this.#rootsPem = rootsPem;
+  }
+
+  /** Like `tlsCallerOf`. */
+  readonly callerOf = (call: { getPeer(): string }): Caller => {
+    const caller = tlsCallerOf(call);
+    const session = sessionOf(call);
+    const proof = proofs.get(session);
+    if (proof === undefined || !("certificate" in proof) || this.#certificates.has(session)) return caller;
+    const certificate = new X509Certificate(Buffer.from(proof.certificate, "base64"));
+    if (issuerDigest(certificate, this.#rootsPem()) === undefined)
+      throw unauthenticated(foreignCertificateMessage("unknown root CA"));
+    this.#certificates.set(session, certificate);
+    session.once("close", () => this.#certificates.delete(session));
+    return caller;
+  };
+
+  /** Closes the connections whose root is no longer trusted, with their calls. */
+  closeUntrusted(): void {
+    for (const [session, certificate] of this.#certificates)
+      if (issuerDigest(certificate, this.#rootsPem()) === undefined) session.destroy();
+  }
+}
+
 interface Session {
   readonly socket: TLSSocket;
+  once(event: "close", listener: () => void): void;
+  destroy(): void;
 }
 
 /** Inspects the socket, because grpc-js reports the same empty context for a missing certificate and a bad one. */
@@ -93,6 +128,7 @@ function identifyPeer(socket: TLSSocket): PeerIdentity {
       nodeId: CN,
       role,
       clusterId: O,
+      keyHash: keyHashOf(new X509Certificate(certificate.raw).publicKey),
       certifiedAtMs: Date.parse(certificate.valid_from ?? "") + DEFAULTS.certBackdateMs,
     },
     expiresAtMs: Date.parse(certificate.valid_to ?? ""),

@@ -1,16 +1,17 @@
 // Mutual TLS 1.3 between nodes, with certificates from the cluster's root CA. A client without a certificate is
 // admitted as anonymous, which is how nodes join. A client with a bad certificate is rejected.
 
-import { X509Certificate, createHash } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { SecureContextOptions, PeerCertificate } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
 import { SwarmError, errorText } from "../base/errors.ts";
+import { digestOf } from "./roots.ts";
 
 export interface TlsIdentity {
   readonly certPem: string;
   readonly keyPem: string;
-  /** The cluster's root certificate. */
+  /** The cluster's root certificate. During a rotation, the next one follows it. */
   readonly caPem: string;
 }
 
@@ -137,13 +138,11 @@ function subjectOf(certificate: PeerCertificate): {
 /** "sha256:<hex>" of the certificate's DER. Throws InvalidArgument for an invalid certificate. */
 export function certificateDigest(pem: string): string {
   if (pem.length > PEM_LENGTH_MAX) throw new SwarmError("InvalidArgument", "the certificate is too long");
-  let der: Uint8Array;
   try {
-    der = new X509Certificate(pem).raw;
+    return digestOf(new X509Certificate(pem));
   } catch (error) {
     throw new SwarmError("InvalidArgument", `not a certificate: ${errorText(error)}`, { cause: error });
   }
-  return `sha256:${createHash("sha256").update(der).digest("hex")}`;
 }
 
 /** Throws PermissionDenied unless the root certificate matches the join token's digest. */
@@ -152,6 +151,6 @@ export function checkRoot(pem: string, expected: { readonly caDigest: string; re
   throw new SwarmError(
     "PermissionDenied",
     `${expected.peer} belongs to a different cluster than the join token: its root certificate does not match. ` +
-      "Check the address, or get that cluster's token with `tsswarm swarm join-token worker` on one of its managers",
+      "Its root CA may have been rotated. Check the address, or get that cluster's token with `tsswarm swarm join-token worker` on one of its managers",
   );
 }

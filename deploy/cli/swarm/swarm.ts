@@ -18,7 +18,7 @@ import { checkEncryptionFlags, untilEncryptionApplied } from "./encryption.ts";
 import { addTunnelKey } from "./tunnel-key.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import { addUnsupportedCommands } from "./unsupported.ts";
+import { addCa } from "./ca.ts";
 import { addJoinToken, joinTokenText } from "./join-token.ts";
 import { addTokenCommands } from "./stored-tokens.ts";
 import { type TokenOptions, tokenOf } from "./token-file.ts";
@@ -64,7 +64,6 @@ interface JoinOptions extends TokenOptions {
 
 export function addSwarm(command: Command, context: Context): void {
   const { signal } = context;
-  addUnsupportedCommands(command);
   addWebhookCommands(command, context);
   const addressFlags = (subcommand: Command): Command =>
     subcommand
@@ -175,6 +174,7 @@ export function addSwarm(command: Command, context: Context): void {
     });
 
   addJoinToken(command, context);
+  addCa(command, context);
   addTokenCommands(command, context);
   addAutolockCommands(command, context);
   addTunnelKey(command, context);

@@ -43,10 +43,14 @@ export class DashboardSwitch {
     const settings = this.#settings();
     const dashboard = settings && new TeamDashboard({ ...this.#options, settings, files: this.#options.flags?.files });
     this.#current = dashboard;
+    const { route } = this.#options;
+    const root = route.rootDigest();
+    // The keys for routers are derived from the root CA.
+    const hasKeys = (): boolean => route.origins().length === 0 || route.rootDigest() === root;
     const group = new Group(signal);
     if (dashboard !== undefined) group.spawn((stop) => dashboard.run(stop));
     group.spawn(async (stop) => {
-      while (isDeepStrictEqual(settings, this.#settings())) await changed.wait(stop);
+      while (isDeepStrictEqual(settings, this.#settings()) && hasKeys()) await changed.wait(stop);
       group.stop();
     });
     await group.join();

@@ -138,7 +138,7 @@ async function issue(
   };
 }
 
-function signerOf({ userAuthority }: CredentialDeps): Signer {
+export function signerOf({ userAuthority }: CredentialDeps): Signer {
   if (userAuthority === undefined) throw new SwarmError("FailedPrecondition", "this manager issues no credentials");
   return userAuthority;
 }

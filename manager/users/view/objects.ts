@@ -1,6 +1,7 @@
 // What viewers see of the stored objects other than services and tasks.
 
 import type { Autolock } from "../../../proto/gen/autolock.ts";
+import type { NodeCertificate, RootRotation } from "../../../proto/gen/ca-rotation.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
@@ -16,7 +17,10 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
   meta,
   spec: clusterSpec,
   autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
-  rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest"], {
+  rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest", "forceRotate"], {
+    rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement"], {
+      caKeyPem: () => new Uint8Array(0),
+    }),
     caKeyPem: () => new Uint8Array(0),
     joinTokenWorker: () => HIDDEN,
     joinTokenManager: () => HIDDEN,
@@ -44,11 +48,12 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
 );
 
 export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
-  ["id", "role", "certExpiresAtMs", "ingressAddresses", "unlockKeyGeneration", "tunnelKeyGeneration"],
+  ["id", "role", "certExpiresAtMs", "mayRejoin", "ingressAddresses", "unlockKeyGeneration", "tunnelKeyGeneration"],
   {
     meta,
     spec: nodeSpec,
     description: nodeDescription,
+    certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),
     managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
   },

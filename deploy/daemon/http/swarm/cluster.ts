@@ -2,6 +2,7 @@
 
 import type { SwarmJoinRequest } from "../../../../proto/gen/local.ts";
 import { ClusterSpec } from "../../../../proto/gen/specs.ts";
+import { checkRotationAccepted } from "../../../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
@@ -13,6 +14,7 @@ import { HttpError } from "../server/errors.ts";
 import { withStatuses } from "../server/statuses.ts";
 import type { Routes } from "../route.ts";
 import { AUTOLOCK_ROUTES, enableAutolock, untilKeyApplied } from "./autolock.ts";
+import { readRotation, rejectInitialRoot } from "./cluster-ca.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { clusterJson } from "./cluster-json.ts";
 
@@ -26,6 +28,7 @@ export const CLUSTER_ROUTES: Routes = {
   "POST /swarm/init": mutationRoute(async (request, backend) => {
     const body = await request.json();
     rejectUnsupported(body.object("Spec"));
+    rejectInitialRoot(body.object("Spec"));
     const fixed = {
       name: "default",
       addressPools: readPools(body),
@@ -64,10 +67,13 @@ export const CLUSTER_ROUTES: Routes = {
       rotateManagerToken: query.boolean("rotateManagerToken"),
       rotateUnlockKey: query.boolean("rotateManagerUnlockKey"),
     };
+    const rotateRoot = readRotation(body, before.rootCa);
     const after = await control.updateCluster(
-      { version: versionOf(request), spec: readClusterSpec(body, before.spec), ...rotate },
+      { version: versionOf(request), spec: readClusterSpec(body, before.spec), ...rotate, rotateRoot },
       request,
     );
+    if (rotateRoot !== undefined)
+      checkRotationAccepted(rotateRoot, { before: before.rootCa, after: normalizeCluster(after).rootCa });
     if (after.autolock?.generation !== before.autolock?.generation) await untilKeyApplied(request, backend);
     return empty(200);
   }),
@@ -85,7 +91,6 @@ function readOwnNode(body: Fields): Omit<SwarmJoinRequest, "remoteAddrs" | "toke
 }
 
 function rejectUnsupported(spec: Fields): void {
-  const ca = spec.object("CAConfig");
-  if (ca.integer("ForceRotate") > 0 || ca.string("SigningCACert") !== "" || ca.objects("ExternalCAs").length > 0)
-    throw new HttpError(501, `changing the CA is not supported: ${NO_CA}`);
+  if (spec.object("CAConfig").objects("ExternalCAs").length > 0)
+    throw new HttpError(501, `an external CA is not supported: ${NO_CA}`);
 }

@@ -7,17 +7,17 @@ import { readNodeSpec } from "../../../docker/json/swarm/read-cluster.ts";
 import { empty, json } from "../server/response.ts";
 import type { Routes } from "../route.ts";
 import { mutationRoute, versionOf } from "./request.ts";
-import { tlsInfoJson } from "./cluster-json.ts";
+import { nodeTlsInfo } from "./cluster-ca.ts";
 
 export const NODE_ROUTES: Routes = {
   "GET /nodes": async (request, { control }) => {
-    const tlsInfo = tlsInfoJson(await control.getCluster({}, request));
+    const tlsInfo = nodeTlsInfo(await control.getCluster({}, request));
     const { nodes } = await collectPages(control.listNodes({ filters: request.query.filters() }, request));
-    return json(nodes.map((node) => apiNodeJson(normalizeNode(node), tlsInfo)));
+    return json(nodes.map((node) => apiNodeJson(normalizeNode(node), tlsInfo(node))));
   },
   "GET /nodes/{ref}": async (request, { control }) => {
     const node = normalizeNode(await control.getNode({ ref: request.ref }, request));
-    return json(apiNodeJson(node, tlsInfoJson(await control.getCluster({}, request))));
+    return json(apiNodeJson(node, nodeTlsInfo(await control.getCluster({}, request))(node)));
   },
   "POST /nodes/{ref}/update": mutationRoute(async (request, { control }) => {
     const body = await request.json();

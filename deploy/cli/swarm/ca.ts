@@ -1,0 +1,121 @@
+// `tsswarm swarm ca`: prints and rotates the root CA, and replaces the user CA.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { parseDuration } from "../../../proto/base/units.ts";
+import type { Cluster } from "../../../proto/gen/objects.ts";
+import { CA_ROTATION, checkRotationAccepted } from "../../../proto/model/ca-rotation.ts";
+import { normalizeCluster } from "../../../proto/model/objects.ts";
+import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
+import { type Context, print, warn } from "../context.ts";
+import { checkDaemonSupports } from "../daemon-feature.ts";
+import { addUnsupportedFlags, validatedBy } from "../options.ts";
+import { retryOnConflict } from "../retry-conflict.ts";
+import { readContent } from "../secrets/content.ts";
+import { untilRotated } from "./ca-progress.ts";
+import { changedCluster } from "./update.ts";
+
+interface CaOptions {
+  readonly rotate?: boolean;
+  readonly rotateUserCa?: boolean;
+  readonly caCert?: string;
+  readonly caKey?: string;
+  readonly certExpiry?: string;
+  readonly detach?: boolean;
+  readonly quiet?: boolean;
+}
+
+export function addCa(command: Command, context: Context): void {
+  const ca = command.command("ca").description("Display and rotate the root CA");
+  addUnsupportedFlags(ca, { "--external-ca <value>": NO_CA })
+    .option("--rotate", "Replace the root CA, or wait for the rotation that is in progress")
+    .option("--ca-cert <pem-file>", "Path to the PEM-formatted root CA certificate to rotate to (default: a new one)")
+    .option("--ca-key <pem-file>", "Path to the PEM-formatted key of --ca-cert")
+    .option(
+      "--cert-expiry <duration>",
+      "Validity period for node certificates (ns|us|ms|s|m|h) (default 2160h0m0s)",
+      validatedBy(parseDuration),
+    )
+    .option("--rotate-user-ca", "Replace the CA of users' credentials, which ends all of them")
+    .option("-d, --detach", "Exit immediately instead of waiting for the root rotation to converge")
+    .option("-q, --quiet", "Suppress progress output")
+    .action(async (options: CaOptions) => {
+      checkFlags(options);
+      if (options.rotateUserCa === true) await rotateUserCa(context);
+      else if (options.rotate === true) await rotate(context, options);
+      else await show(context);
+    });
+}
+
+function checkFlags({ caCert, caKey, certExpiry, rotate: isRotating, rotateUserCa: isForUsers }: CaOptions): void {
+  const invalid = (message: string): SwarmError => new SwarmError("InvalidArgument", message);
+  for (const [flag, value] of Object.entries({ "--ca-cert": caCert, "--ca-key": caKey, "--cert-expiry": certExpiry }))
+    if (value !== undefined && isRotating !== true)
+      throw invalid(`\`${flag}\` flag requires the \`--rotate\` flag to update the CA`);
+  if ((caCert === undefined) !== (caKey === undefined))
+    throw invalid("specify both --ca-cert and --ca-key, or neither");
+  if (isRotating === true && isForUsers === true)
+    throw invalid("conflicting options: run --rotate first, and --rotate-user-ca once it has finished");
+}
+
+async function show(context: Context): Promise<void> {
+  const cluster = await (await context.control()).getCluster({}, { signal: context.signal });
+  print(context, rootPem(cluster));
+  if (cluster.rootCa?.rotation !== undefined)
+    warn(context, "A rotation is in progress. `tsswarm swarm ca --rotate` shows its state and waits for it.");
+}
+
+async function rotate(context: Context, options: CaOptions): Promise<void> {
+  const { signal } = context;
+  const { certExpiry, quiet = false } = options;
+  const read = async (path: string | undefined, what: string): Promise<string> =>
+    path === undefined
+      ? ""
+      : asUtf8(await readContent(context, path, { what, bytesMax: 16_384 }))
+          .toString()
+          .trim();
+  const caCertPem = await read(options.caCert, "CA certificate");
+  const rotateRoot = { caCertPem, caKeyPem: await read(options.caKey, "CA key"), forceRotate: 0 };
+  await checkDaemonSupports(context, CA_ROTATION);
+  const control = await context.control();
+  const [before, after] = await retryOnConflict(async () => {
+    const found = normalizeCluster(await control.getCluster({}, { signal }));
+    const spec = certExpiry === undefined ? undefined : changedCluster(found.spec, { certExpiry });
+    const request = { version: found.meta.version, spec, rotateWorkerToken: false, rotateManagerToken: false };
+    // The rotation to wait for may end at any moment, and must not be followed by another.
+    const isResumed = found.rootCa.rotation !== undefined;
+    if (isResumed && spec === undefined && caCertPem === "") return [found, found];
+    return [found, normalizeCluster(await control.updateCluster({ ...request, rotateRoot }, { signal }))];
+  });
+  checkRotationAccepted(rotateRoot, { before: before.rootCa, after: after.rootCa });
+  const isUnchanged =
+    before.rootCa.rotation === undefined &&
+    after.rootCa.rotation === undefined &&
+    before.rootCa.caDigest === after.rootCa.caDigest;
+  if (isUnchanged) warn(context, "This certificate is already the root CA.");
+  else if (before.rootCa.rotation !== undefined)
+    warn(context, "A rotation is already in progress; no other is started.");
+  if (options.detach === true) {
+    if (!isUnchanged) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
+    return;
+  }
+  const rotated = isUnchanged ? after : await untilRotated(context, quiet);
+  if (!quiet) print(context, rootPem(rotated));
+  if (!isUnchanged)
+    warn(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
+}
+
+async function rotateUserCa(context: Context): Promise<void> {
+  const { userNames } = await (await context.control()).rotateUserCa({}, { signal: context.signal });
+  if (userNames.length === 0) {
+    print(context, "There are no users, and therefore no user CA.");
+    return;
+  }
+  print(context, "The user CA was replaced. Give each user a new credential:\n");
+  for (const name of userNames) print(context, `    tsswarm user rotate ${name} > ${name}.context`);
+}
+
+function rootPem(cluster: Cluster): string {
+  return Buffer.from(normalizeCluster(cluster).rootCa.caCertPem).toString().trim();
+}

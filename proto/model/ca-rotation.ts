@@ -1,0 +1,85 @@
+// The rules of a root CA rotation that the leader, the CLI and the Docker API share: what each phase asks of a node, and
+// whether the node has done it.
+
+import { SwarmError } from "../base/errors.ts";
+import {
+  type NodeCertificate,
+  type NodeTrust,
+  type RootRotationRequest,
+  RootRotation_Phase as Phase,
+} from "../gen/ca-rotation.ts";
+import type { Node, RootCa } from "../gen/objects.ts";
+import type { Feature } from "./feature-finder.ts";
+
+export const CA_ROTATION: Feature = {
+  level: 3,
+  what: "rotating the root CA",
+  fields: ["Cluster.rootCa.rotation?", "Cluster.rootCa.forceRotate?"],
+  otherwise: "refuse",
+};
+
+/** Every node has them, so they must not be what prevents a downgrade. */
+export const NODE_KEYS: Feature = {
+  level: 3,
+  what: "a node's recent keys",
+  fields: ["Node.certificate?"],
+  otherwise: "leave out",
+};
+
+/** If an older manager drops it, the node only loses a way to rejoin. */
+export const REJOIN: Feature = {
+  level: 3,
+  what: "rejoining after a restore",
+  fields: ["Node.mayRejoin?"],
+  otherwise: "store",
+};
+
+export const CA_FEATURES: readonly Feature[] = [CA_ROTATION, NODE_KEYS, REJOIN];
+
+export type StoredRoot = Pick<RootCa, "caCertPem" | "caDigest" | "caKeyPem">;
+
+/** The root that the cluster will have in the end. */
+export function targetRoot(rootCa: RootCa): StoredRoot {
+  const { rotation } = rootCa;
+  return rotation === undefined || rotation.phase === Phase.RETIRE ? rootCa : rotation;
+}
+
+/** The current root comes first. */
+export function trustedRoots(rootCa: RootCa): readonly StoredRoot[] {
+  return [...new Set([rootCa, targetRoot(rootCa)])];
+}
+
+export function signingRoot(rootCa: RootCa): StoredRoot {
+  return rootCa.rotation?.phase === Phase.ISSUE ? rootCa.rotation : rootCa;
+}
+
+export function nodeTrust(rootCa: RootCa): NodeTrust {
+  const roots = trustedRoots(rootCa).map(({ caCertPem }) => Buffer.from(caCertPem).toString());
+  return { rootsPem: roots.join("\n"), issuerDigest: signingRoot(rootCa).caDigest };
+}
+
+/** The record of a node that has just joined with this key. */
+export function firstCertificate(rootCa: RootCa, keyHash: string): NodeCertificate {
+  const rootDigests = trustedRoots(rootCa).map(({ caDigest }) => caDigest);
+  return { keyHashes: [keyHash], issuerDigest: signingRoot(rootCa).caDigest, rootDigests };
+}
+
+/** Whether the node has reported what the current phase asks for. */
+export function hasCaughtUp({ certificate }: Pick<Node, "certificate">, rootCa: RootCa): boolean {
+  const { issuerDigest, rootDigests } = firstCertificate(rootCa, "");
+  return certificate?.issuerDigest === issuerDigest && certificate.rootDigests.join() === rootDigests.join();
+}
+
+/** Throws FailedPrecondition if an update did not act on its request, because a leader before 0.3.0 ignores it. */
+export function checkRotationAccepted(
+  { caCertPem }: RootRotationRequest,
+  { after, before }: { readonly before: RootCa; readonly after: RootCa },
+): void {
+  if (after.rotation !== undefined || before.rotation !== undefined || after.caDigest !== before.caDigest) return;
+  const body = (pem: string): string => /BEGIN CERTIFICATE-----([^-]*)/.exec(pem)?.[1]?.replaceAll(/\s/g, "") ?? "";
+  if (body(caCertPem) === body(Buffer.from(after.caCertPem).toString())) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${CA_ROTATION.what} needs every node upgraded: upgrade the managers first`,
+  );
+}
