@@ -9,6 +9,7 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
+import { targetRoot } from "../../proto/model/ca-rotation.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { GroupLog } from "./group-log.ts";
 import { type RoleAction, roleAction, roleActions } from "./role-actions.ts";
@@ -122,6 +123,10 @@ export class RoleManager {
       case "makeWorker":
         await this.#write(action, (node) => ({
           ...node,
+          heldRootDigest: this.#options.store
+            .view()
+            .clusters.all()
+            .map(({ rootCa }) => targetRoot(rootCa).caDigest)[0],
           spec: { ...node.spec, role: NodeRole.WORKER },
           role: NodeRole.WORKER,
           managerStatus: undefined,

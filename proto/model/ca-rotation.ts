@@ -21,8 +21,8 @@ export const CA_ROTATION: Feature = {
 /** Every node has them, so they must not be what prevents a downgrade. */
 export const NODE_KEYS: Feature = {
   level: 3,
-  what: "a node's recent keys",
-  fields: ["Node.certificate?"],
+  what: "a record of a node's keys",
+  fields: ["Node.certificate?", "Node.heldRootDigest?"],
   otherwise: "leave out",
 };
 
@@ -35,6 +35,10 @@ export const REJOIN: Feature = {
 };
 
 export const CA_FEATURES: readonly Feature[] = [CA_ROTATION, NODE_KEYS, REJOIN];
+
+/** Completes a sentence that starts with a node's name. */
+export const HELD_KEY_ADVICE =
+  "had the root CA's key as a manager. If others may have access to its disk, run `tsswarm swarm ca --rotate`.";
 
 export type StoredRoot = Pick<RootCa, "caCertPem" | "caDigest" | "caKeyPem">;
 

@@ -73,6 +73,14 @@ test("plain HTTP is redirected, and a manager serves the page only to routers", 
   assert.equal((await curl(`https://${DASHBOARD_SERVER_NAME}/`, `${lab.address("m1")}:2377`)).stdout, "000");
 });
 
+test("the route works again after a rotation of the root CA, from which its keys are derived", async () => {
+  await lab.run("swarm", "ca", "--rotate", "--quiet");
+  await eventually(
+    async () => (await curl(`${origin}/`, `127.0.0.1:${forward.port}`)).stdout === "200" || undefined,
+    () => "the dashboard answers",
+  );
+});
+
 test("an allow-list applies to the dashboard", async () => {
   assert.equal((await update("--dashboard-route", `${HOST},tls=internal,allow=${lab.address("w1")}`)).code, 0);
   assert.equal((await curl(`${origin}/`, `127.0.0.1:${forward.port}`)).stdout, "403");

@@ -15,6 +15,7 @@ import { newKeyAndRequest } from "../../agent/identity/csr.ts";
 import { Authority, type Root, createRoot } from "../../manager/ca/authority.ts";
 import { nodeCaHandlers } from "../../manager/ca/handlers.ts";
 import { rootCaObject } from "../../manager/ca/tokens.ts";
+import { ACCESS } from "../../manager/rpc/access.ts";
 import type { Proposer } from "../../manager/store/proposer.ts";
 import { Store } from "../../manager/store/store.ts";
 
@@ -67,11 +68,8 @@ export async function serveCa(ca: ClusterCa, clock: Clock = systemClock): Promis
   let identity = await ca.certify({ role: "manager" });
   const credentials = serverCredentials(() => identity);
   const server = new RpcServer({ logger: silentLogger, callerOf: (call) => tlsCallerOf(call, clock) });
-  const anyone = ["anonymous", "worker", "manager"] as const;
-  server.add(NodeCaService, nodeCaHandlers({ store: ca.store, clock, random: seededRandom(7), logger: silentLogger }), {
-    getRootCaCertificate: anyone,
-    issueNodeCertificate: [...anyone, "expired"],
-  });
+  const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(7), logger: silentLogger });
+  server.add(NodeCaService, handlers, ACCESS.nodeCa);
   const port = await server.listenTls("127.0.0.1:0", credentials);
   return {
     address: `127.0.0.1:${port}`,

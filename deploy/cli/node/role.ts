@@ -1,8 +1,9 @@
 // `tsswarm node promote` and `demote`. They set the desired role, which the managers and the node then apply.
 
 import { NodeRole } from "../../../proto/gen/specs.ts";
+import { HELD_KEY_ADVICE } from "../../../proto/model/ca-rotation.ts";
 import { isBehindNat } from "../../../proto/model/network/nat.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warn, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { changeNode } from "./change.ts";
 
@@ -36,5 +37,6 @@ export async function changeRoles(
         `WARNING: ${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
       );
     print(context, isChanged ? done(ref) : already(ref));
+    if (isChanged && wanted === "worker") warn(context, `Node ${ref} ${HELD_KEY_ADVICE}`);
   });
 }

@@ -12,6 +12,7 @@ import type {
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole, type NodeSpec } from "../../../proto/gen/specs.ts";
+import { HELD_KEY_ADVICE, trustedRoots } from "../../../proto/model/ca-rotation.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -158,7 +159,9 @@ export async function removeNode(
       );
     if (node.status.state !== NodeStatus_State.DOWN && !request.force)
       throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
-    const warnings = lostHomes(tx, node);
+    const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
+    const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
+    const warnings = [...lostHomes(tx, node), ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
     tx.nodes.remove(id);
     return { id, warnings };
   });

@@ -11,9 +11,6 @@ export function isLeftOut({ rec, req }: Exchange): boolean {
 
 /** Keyed by reason. Patterns are matched against "LABEL METHOD /path DIFFERENCE". */
 export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
-  "the root certificate cannot be rotated": [
-    /^s28_swarm_ca_rot(_d)? (POST \S+ status 501|GET \/swarm \S+ForceRotate: absent)/,
-  ],
   "local images have a digest without a registry": [/ GET \/distribution\/(busybox|nginx)\S+ status 200, not 500/],
   "the image is looked up before the push starts": [/^push .* \[\]\.status: absent/],
   "the routing mesh needs no virtual IP": [/^s28_(service_(?!logs)|svc_|task_logs2).*\.Endpoint\.VirtualIPs: absent/],

@@ -121,8 +121,8 @@ test("unsupported docker flags and subcommands explain why, without the usage", 
     message: /^--storage-opt is not supported: /,
   });
   assert.throws(() => run("swarm", "update", "--external-ca", "x"), { message: /^--external-ca is not supported: / });
-  assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });
-  assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /^ +ca /m);
+  assert.throws(() => run("swarm", "ca", "--external-ca", "x"), { message: /--external-ca.* is not supported: / });
+  assert.doesNotMatch(helpText(readCommandLine(made, ["swarm", "ca"]).command, 80), /external-ca/);
 });
 
 test("shows help for the long form, the short flag or a bare command group", () => {

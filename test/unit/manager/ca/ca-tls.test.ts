@@ -152,12 +152,14 @@ test("a manager signs its own certificate when no other is reachable, and a form
     tx.nodes.create(normalizeNode(Node.create({ id: manager, role: NodeRole.MANAGER })));
     tx.nodes.create(normalizeNode(Node.create({ id: worker, role: NodeRole.WORKER })));
   });
-  const { caPem, certPem } = await certifySelf(of, { csrPem, nodeId: manager });
+  const { caPem, certPem } = await certifySelf(of, { csrPem, issuerDigest: ca.root.caDigest, nodeId: manager });
   const certificate = new X509Certificate(certPem);
   assert.ok(certificate.verify(new X509Certificate(caPem).publicKey));
   assert.match(certificate.subject, /OU=swarm-manager\nCN=m{25}$/);
   assert.ok(Date.parse(certificate.validTo) > systemClock.now());
-  await assert.rejects(certifySelf(of, { csrPem, nodeId: worker }), { code: "PermissionDenied" });
+  await assert.rejects(certifySelf(of, { csrPem, issuerDigest: ca.root.caDigest, nodeId: worker }), {
+    code: "PermissionDenied",
+  });
 });
 
 test("rejects a certificate that expires on an open connection", async () => {
