@@ -40,7 +40,10 @@ export async function suppliedRoot(
       throw new Error('it needs a subject key identifier of its own; add "subjectKeyIdentifier=hash"');
     await handshake(sources, root);
   } catch (error) {
-    throw invalid("certificate", `nodes could not use it: ${errorText(error)}`);
+    throw invalid(
+      "certificate",
+      `nodes could not use it: ${errorText(error).replace(/; if the root CA is installed.*/, "")}`,
+    );
   }
   return root;
 }

@@ -81,7 +81,7 @@ export function checkRotationAccepted(
 ): void {
   if (after.rotation !== undefined || before.rotation !== undefined || after.caDigest !== before.caDigest) return;
   const body = (pem: string): string => /BEGIN CERTIFICATE-----([^-]*)/.exec(pem)?.[1]?.replaceAll(/\s/g, "") ?? "";
-  if (body(caCertPem) === body(Buffer.from(after.caCertPem).toString())) return;
+  if (caCertPem !== "" && body(caCertPem) === body(Buffer.from(after.caCertPem).toString())) return;
   throw new SwarmError(
     "FailedPrecondition",
     `${CA_ROTATION.what} needs every node upgraded: upgrade the managers first`,
