@@ -4,14 +4,15 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { dockerHost } from "../cluster/support/python-sdk.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";
 
 const lab = await openTestLab({ name: "dca", workers: 0 });
-const { socket, stateDir } = labNodePaths(lab.lab.name, "m1");
+const { stateDir } = labNodePaths(lab.lab.name, "m1");
 
 async function docker(...words: readonly string[]): Promise<string> {
-  const { code, stderr, stdout } = await lab.on("m1", [DOCKER_CLI, "-H", `unix://${socket}`, ...words]);
+  const { code, stderr, stdout } = await lab.on("m1", [DOCKER_CLI, "-H", dockerHost(lab, "m1"), ...words]);
   assert.equal(code, 0, stderr);
   return stdout;
 }
@@ -22,7 +23,7 @@ test("docker rotates to a new root each time, and a plain update does not", asyn
   for (const count of [1, 2]) {
     const output = await docker("swarm", "ca", "--rotate");
     const root = readFileSync(`${stateDir}/node/ca.pem`, "utf8").trim();
-    assert.match(output, /desired root digest: sha256:.*rotated TLS certificates.*rotated CA certificates/s);
+    assert.match(output, /rotated TLS certificates.*rotated CA certificates.*desired root digest: sha256:/s);
     assert.ok(output.trim().endsWith(root), output);
     roots.push(`${root}\n`);
     await docker("swarm", "update", "--task-history-limit", "3");

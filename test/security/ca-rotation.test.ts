@@ -25,11 +25,11 @@ async function assertUndisturbed(): Promise<void> {
 
 /** Saves the context that the command prints, and returns a function that lists nodes with it. */
 async function asUser(name: string, ...command: readonly string[]): Promise<() => Promise<number | null>> {
-  const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/${name}`, TSSWARM_HOST: "", TSSWARM_CONTEXT: name };
+  const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/${name}` };
   writeFileSync(`${lab.scratch}/context`, await lab.run(...command));
   const imported = await lab.tsswarm("w1", ["context", "import", name, `${lab.scratch}/context`], { env });
   assert.equal(imported.code, 0, imported.stderr);
-  return async () => (await lab.tsswarm("w1", ["node", "ls"], { env })).code;
+  return async () => (await lab.tsswarm("w1", ["--context", name, "node", "ls"], { env })).code;
 }
 
 const asAlice = await asUser("first", "user", "create", "--role", "admin", "alice");

@@ -3,7 +3,7 @@
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { HELD_KEY_ADVICE } from "../../../proto/model/ca-rotation.ts";
 import { isBehindNat } from "../../../proto/model/network/nat.ts";
-import { type Context, print, warn, warn } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { changeNode } from "./change.ts";
 
