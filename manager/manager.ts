@@ -20,6 +20,7 @@ import { checkForwarder, checkOperator, checkPeer } from "./rpc/authorization.ts
 import { Alerts } from "./alerts/alerts.ts";
 import { checkBackupAllowed } from "./control/unlock-key.ts";
 import { followUnlockKey } from "./autolock/follow.ts";
+import { purgeOldRoots } from "./autolock/purge-old-root.ts";
 import { announceAddress } from "./membership/announce-address.ts";
 import type {
   GroupManager,
@@ -388,6 +389,11 @@ export class Manager implements GroupManager {
     group.spawn((stop) => announceAddress(this.#options, self, stop));
     group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));
     await group.join();
+  }
+
+  purgeOldRoots(renewNodeKey: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never> {
+    const parts = { store: this.#store, storage: this.#storage, requestSnapshot: () => this.#log.requestSnapshot() };
+    return purgeOldRoots({ ...this.#options, ...storageOptions(this.#options), ...parts, renewNodeKey }, signal);
   }
 
   async followUnlockKey(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {

@@ -146,6 +146,8 @@ export interface GroupManager extends EventSource {
    * certificate. Run it beside `run`.
    */
   followUnlockKey(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void>;
+  /** Removes the old key from the disk after each root CA rotation, until the signal aborts. `renew` is as above. */
+  purgeOldRoots(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never>;
   /**
    * Prepares to leave the cluster: transfers leadership, removes this member from the Raft group and demotes the node.
    * Throws FailedPrecondition if this is the last manager or the rest would lose quorum, and Unavailable without a

@@ -102,6 +102,7 @@ export class ManagerServer {
   run(renewNodeKey: (signal: AbortSignal) => Promise<void>, onFailure: (error: unknown) => void): void {
     this.#group.spawn((signal) => this.manager.run(signal));
     this.#group.spawn((signal) => this.manager.followUnlockKey(renewNodeKey, signal));
+    this.#group.spawn((signal) => this.manager.purgeOldRoots(renewNodeKey, signal));
     const { dashboard } = this;
     if (dashboard !== undefined) this.#group.spawn((signal) => dashboard.run(signal));
     this.#group.join().catch(onFailure);

@@ -2,7 +2,14 @@
 // opens on join or when the daemon starts as a member, and closes on leave or shutdown. Role changes do not affect
 // tasks.
 
-import { type Agent, type Issuer, type NodeIdentity, TrustFollower, certificateReporter, renewingIssuer } from "../../agent/index.ts";
+import {
+  type Agent,
+  type Issuer,
+  type NodeIdentity,
+  TrustFollower,
+  certificateReporter,
+  renewingIssuer,
+} from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { childSignal } from "../../proto/base/abort.ts";

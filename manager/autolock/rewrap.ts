@@ -10,10 +10,13 @@ import type { RaftStorage } from "../replication/storage/raft-storage.ts";
 const SNAPSHOT_MS = 60_000;
 const POLL_MS = 100;
 
-export interface RewrapDeps {
+export interface RewrapDeps extends LogRewriteDeps {
   readonly lock: DiskLock;
-  readonly storage: Pick<RaftStorage, "retireKeys" | "dropRetired">;
   readonly history: Pick<HistoryStore, "rewrap">;
+}
+
+export interface LogRewriteDeps {
+  readonly storage: Pick<RaftStorage, "retireKeys" | "dropRetired">;
   /** Replaces the node's key and certificate, which the leader records in the log. */
   readonly renewNodeKey: (signal: AbortSignal) => Promise<void>;
   readonly requestSnapshot: () => void;
@@ -21,9 +24,16 @@ export interface RewrapDeps {
 }
 
 export async function rewrap(deps: RewrapDeps, unlockKey: string, signal: AbortSignal): Promise<void> {
-  const { clock, history, lock, storage } = deps;
+  const { history, lock } = deps;
   await lock.begin(unlockKey);
   await history.rewrap();
+  await rewriteLog(deps, signal);
+  await lock.finish();
+}
+
+/** Replaces the log and snapshots by a snapshot under a new key, so that nothing overwritten stays readable. */
+export async function rewriteLog(deps: LogRewriteDeps, signal: AbortSignal): Promise<void> {
+  const { clock, storage } = deps;
   await storage.retireKeys();
   // Its log entry starts a new segment, and lets the next snapshot cover all the old ones.
   await deps.renewNodeKey(signal);
@@ -34,5 +44,4 @@ export async function rewrap(deps: RewrapDeps, unlockKey: string, signal: AbortS
     deps.requestSnapshot();
     await clock.sleep(POLL_MS, signal);
   }
-  await lock.finish();
 }

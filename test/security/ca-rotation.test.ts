@@ -1,9 +1,10 @@
-// Rotates the root CA and the join tokens of three managers and two workers under traffic. No request fails, no task
+// Rotates the root CA, the join tokens and the unlock key of three managers and two workers under traffic. No request fails, no task
 // restarts, users keep their access, and the old root opens nothing.
 
 import assert from "node:assert/strict";
-import { cpSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { Traffic, untilUpdated } from "../cluster/support/traffic.ts";
@@ -41,6 +42,7 @@ test("a rotation through a follower replaces the root and the tokens on every no
   const before = await callsWith(lab, old);
   assert.ok(!Object.values(before).includes("Unauthenticated") && before["control"] === "ok", JSON.stringify(before));
 
+  await lab.run("swarm", "update", "--autolock");
   const { code, stderr, stdout } = await lab.tsswarm("m2", ["swarm", "ca", "--rotate"]);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /Make a new backup/);
@@ -52,6 +54,13 @@ test("a rotation through a follower replaces the root and the tokens on every no
   assert.deepEqual(new Set(Object.values(await callsWith(lab, old))), new Set(["Unauthenticated"]));
   assert.equal(await asAlice(), 0);
   await lab.run("swarm", "join-token", "--rotate", "manager");
+  await lab.run("swarm", "unlock-key", "--rotate");
+  await lab.run("swarm", "update", "--autolock=false");
+  for (const node of ["m1", "m2", "m3"])
+    await eventually(
+      () =>
+        /removed the old root CA's key/.exec(readFileSync(labNodePaths(lab.lab.name, node).log, "utf8")) ?? undefined,
+    );
   await assertUndisturbed();
   assert.match(await lab.run("events", "--since=1h", "--until=now", "--filter=type=cluster"), /rotation.new=retire/);
 });

@@ -48,7 +48,16 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
 );
 
 export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
-  ["id", "role", "certExpiresAtMs", "mayRejoin", "heldRootDigest", "ingressAddresses", "unlockKeyGeneration", "tunnelKeyGeneration"],
+  [
+    "id",
+    "role",
+    "certExpiresAtMs",
+    "mayRejoin",
+    "heldRootDigest",
+    "ingressAddresses",
+    "unlockKeyGeneration",
+    "tunnelKeyGeneration",
+  ],
   {
     meta,
     spec: nodeSpec,

@@ -5,8 +5,11 @@ import { type TestContext, test } from "node:test";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { Authority, createRoot } from "../../../../manager/ca/authority.ts";
 import { Manager } from "../../../../manager/manager.ts";
+import { storageOptions } from "../../../../manager/membership/member-storage.ts";
+import { RaftStorage } from "../../../../manager/replication/storage/raft-storage.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";
+import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../../../proto/model/join-token.ts";
@@ -223,3 +226,43 @@ test("removing a former manager warns about the CA key until the root is replace
   for (const _ of PHASES) await nodes.follow();
   assert.equal(await remove(1), "");
 });
+
+test("the old key leaves the log and snapshots, also if the manager crashes before it is removed", async (t) => {
+  const { group, nodes } = await open(t);
+  const machine = group.machine("m1");
+  const old = await createRoot({ clock: group.clock, random: seededRandom(2) });
+  await nodes.start({ caCertPem: old.certPem, caKeyPem: old.keyPem });
+  for (const _ of PHASES) await nodes.follow();
+  const isStored = async (): Promise<boolean> => {
+    group.kill(machine);
+    const storage =
+      (await group.settle(RaftStorage.open(storageOptions(group.options(machine)), never))) ?? assert.fail();
+    const entries = storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity);
+    const snapshot = await group.settle(storage.loadSnapshot());
+    await group.settle(storage.close());
+    await group.restart(machine);
+    await group.until("it leads", () => group.leading !== undefined);
+    const parts = [
+      ...(typeof entries === "string" ? assert.fail(entries) : entries).map(({ data }) => data),
+      snapshot?.bytes,
+    ];
+    return parts.some((bytes) => Buffer.from(bytes ?? []).includes(old.keyPem));
+  };
+  const purge = (renew: () => Promise<void>): void =>
+    void group
+      .leader()
+      .purgeOldRoots(renew, machine.stop.signal)
+      .catch(() => undefined);
+  purge(() => Promise.reject(new Error("no quorum")));
+  await nodes.start();
+  for (const _ of PHASES) await nodes.follow();
+  assert.equal(await isStored(), true);
+  purge(async () => void (await group.leader().control.updateCluster(await anyWrite(group), LOCAL)));
+  await group.clock.advance(3_000);
+  assert.equal(await isStored(), false);
+});
+
+async function anyWrite(group: ManagerGroup): Promise<UpdateClusterRequest> {
+  const { meta } = await group.leader().control.getCluster({}, LOCAL);
+  return UpdateClusterRequest.create({ version: meta?.version ?? 0, rotateWorkerToken: true });
+}
