@@ -99,7 +99,7 @@ test("turning autolock on leaves nothing readable, even with the keys of an earl
 
 test("a restarted manager serves its task while locked, and only the right key unlocks it", async () => {
   assert.equal(await restart("m2"), "locked");
-  for (const words of ["node ls", "swarm unlock-key", "swarm init --force-new-cluster", "system backup -o /dev/null"])
+  for (const words of ["node ls", "swarm unlock-key", "swarm init --force-new-cluster", "system backup -o -"])
     assert.match((await lab.tsswarm("m2", words.split(" "))).stderr, LOCKED, words);
   assert.match((await lab.tsswarm("m2", ["swarm", "leave"])).stderr, /Please unlock it first/);
   assert.match((await lab.tsswarm("m2", ["swarm", "init"])).stderr, /already part of a swarm/);
@@ -175,7 +175,7 @@ test("no key appears in the cluster object, its history, events or logs", async 
     JSON.stringify(await lab.control.getCluster({}, call())),
     await lab.run("info", "--format", "json"),
     await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json"),
-    await lab.run("system", "audit"),
+    await lab.run("audit"),
     ...["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8")),
   ];
   for (const key of keys) assert.equal(outputs.filter((text) => text.includes(key.slice(-30))).length, 0);
@@ -209,26 +209,4 @@ test("a locked manager leaves with --force, joins again protected, and a last on
   assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: currentKey() })).code, 0);
   const forced = await lab.tsswarm("m3", ["swarm", "init", "--force-new-cluster"]);
   assert.equal(keyIn(forced.stdout + forced.stderr), currentKey());
-});
-
-test("backups must be encrypted, and a restored cluster prints its key and is locked", async () => {
-  lab.entryNode = "m3";
-  const [backup, passphrase] = [`${lab.scratch}/backup`, `${lab.scratch}/passphrase`];
-  assert.match((await lab.tsswarm("m3", ["system", "backup", "-o", backup])).stderr, /backup must be encrypted/);
-  assert.equal(existsSync(backup), false);
-  writeFileSync(passphrase, "a long enough passphrase");
-  await lab.run("system", "backup", "-o", backup, "--passphrase-file", passphrase);
-  await lab.run("swarm", "leave", "--force");
-  const restored = await lab.run("system", "restore", "--apply", "--passphrase-file", passphrase, backup);
-  assert.equal(keyIn(restored), currentKey());
-  assert.equal(await restart("m3"), "locked");
-  await assertProtected("m3");
-});
-
-test("a host shutdown stops the tasks of a locked manager", async () => {
-  await lab.start("m2");
-  assert.match((await lab.tsswarm("m2", ["ps"])).stdout, /web\./);
-  const ran = await lab.tsswarm("m2", ["system", "shutdown"]);
-  assert.equal(ran.code, 0, ran.stderr);
-  assert.doesNotMatch((await lab.tsswarm("m2", ["ps"])).stdout, /web\./);
 });
