@@ -31,14 +31,8 @@ test("while locked, it serves names, ports and routes, and its task continues af
   const container = (await lab.run("ps", "-q")).trim();
   await restartLocked();
   assert.match((await lab.http("m1", `http://${address}:8080/`)) ?? "", /task: web\.1/);
-  const routed = await lab.on("m1", [
-    "curl",
-    "-sfk",
-    "-m5",
-    "--resolve",
-    `web.test:443:${address}`,
-    "https://web.test/",
-  ]);
+  const direct = ["--noproxy", "web.test", "--resolve", `web.test:443:${address}`];
+  const routed = await lab.on("m1", ["curl", "-sfk", "-m5", ...direct, "https://web.test/"]);
   assert.match(routed.stdout, /task: web\.1/);
   assert.match(await lab.run("exec", container, "wget", "-qO-", "http://web/"), /task: web\.1/);
   await unlock();
