@@ -89,7 +89,7 @@ function finishedPhase(view: ReadTx): readonly [NormalizedCluster, RootRotation]
 function advance(tx: WriteTx, random: Random): void {
   const [cluster, rotation] = finishedPhase(tx) ?? [];
   if (cluster === undefined || rotation === undefined) return;
-  const store = (rootCa: RootCa): void => void tx.clusters.update({ ...cluster, rootCa });
+  const store = (rootCa: RootCa): void => tx.clusters.update({ ...cluster, rootCa });
   const { caCertPem, caDigest, caKeyPem, phase } = rotation;
   if (phase === Phase.TRUST) store({ ...cluster.rootCa, rotation: { ...rotation, phase: Phase.ISSUE } });
   else if (phase === Phase.ISSUE) {

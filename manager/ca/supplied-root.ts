@@ -99,7 +99,7 @@ async function handshake(sources: CaSources, root: Root): Promise<void> {
   if (usages?.includes(x509.ExtendedKeyUsage.clientAuth) === false)
     throw new Error("its extended key usage excludes clientAuth");
   const [near, far] = duplexPair();
-  const server = new TLSSocket(far as never, { isServer: true, cert, key, minVersion: "TLSv1.3" });
+  const server = new TLSSocket(far, { isServer: true, cert, key, minVersion: "TLSv1.3" });
   const client = connect({ socket: near, ca: root.certPem, checkServerIdentity: () => undefined });
   try {
     await new Promise((resolve, reject) => {

@@ -257,7 +257,9 @@ test("the old key leaves the log and snapshots, also if the manager crashes befo
   await nodes.start();
   for (const _ of PHASES) await nodes.follow();
   assert.equal(await isStored(), true);
-  purge(async () => void (await group.leader().control.updateCluster(await anyWrite(group), LOCAL)));
+  purge(async () => {
+    await group.leader().control.updateCluster(await anyWrite(group), LOCAL);
+  });
   await group.clock.advance(3_000);
   assert.equal(await isStored(), false);
 });

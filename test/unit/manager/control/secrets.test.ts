@@ -90,6 +90,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getUser: { ref: "user" },
   getCurrentUser: {},
   updateUser: UpdateUserRequest.create({ ref: "user", version: 1, spec: { name: "ann" } }),
+  rotateUserCa: {},
   rotateUser: { ref: "user", graceMs: 0, credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 } },
   removeUser: { ref: "other" },
   dialNode: (async function* () {})(),

@@ -42,7 +42,8 @@ test("a new manager fetches earlier history once another serves it, and keeps it
   }
   await group.close();
   const alone = await group.settle(Manager.forceNewCluster(group.options(second), never));
-  assert.deepEqual(await indexesIn(alone.history), all);
+  // Forcing a new cluster adds an entry for each node, which drops its recorded keys.
+  assert.deepEqual((await indexesIn(alone.history)).slice(0, -2), all);
   await alone.close();
 });
 
