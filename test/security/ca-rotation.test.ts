@@ -75,8 +75,8 @@ test("a rotation to a supplied RSA root waits for a stopped node, and survives a
   const [cert, key] = [`${lab.scratch}/ca.pem`, `${lab.scratch}/key.pem`];
   const request = ["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "400", "-subj", "/O=Example/CN=root"];
   assert.equal((await lab.on("m1", ["openssl", ...request, "-out", cert, "-keyout", key])).code, 0);
-  // Ending the daemon for longer than its heartbeats would move traffic, which is not the subject here.
   await assertUndisturbed();
+  // A node that is down changes the routing, which is not the subject here.
   traffic.stop();
   await lab.stop("w2");
   await lab.run("swarm", "ca", "--rotate", "--detach", "--ca-cert", cert, "--ca-key", key);

@@ -26,7 +26,7 @@ export function taskStates(lab: TestLab, service: string): Promise<readonly stri
 
 /** Calls m1's listeners from w1 with the key and certificate in `dir`. Returns each call's error code, or "ok". */
 export async function callsWith(lab: TestLab, dir: string): Promise<Readonly<Record<string, string>>> {
-  const program = fileURLToPath(new URL("call-worker.ts", import.meta.url));
+  const program = fileURLToPath(new URL("./call-with-identity.ts", import.meta.url));
   const m1 = await lab.until((view) => view.nodes().find(({ description }) => description.hostname === "m1")?.id);
   const words = [process.execPath, program, dir, `${identityDir(lab, "w1")}/ca.pem`, lab.address("m1"), m1];
   const { stderr, stdout } = await lab.on("w1", words);

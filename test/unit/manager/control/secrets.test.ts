@@ -46,6 +46,7 @@ function marked(value: unknown, [step, ...rest]: readonly string[], text: string
 function secretive(kind: Kind): { readonly id: string } {
   const base = {
     id: kind,
+    ...(kind === "cluster" && { autolock: {}, rootCa: { rotation: {} } }),
     ...(kind === "certificate" && { order: {} }),
     ...(kind === "backupDestination" && { repository: {} }),
     ...(kind === "issuer" && { kind: Issuer_Kind.INTERNAL }),
