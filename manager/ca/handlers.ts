@@ -33,7 +33,7 @@ import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { admit, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
+import { admit, checkJoinLevel, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
 import { rejectionLog } from "./join-limits.ts";
 import { checkKey, withIssuedKey, withUsedKey } from "./node-keys.ts";
@@ -117,6 +117,7 @@ class NodeCa {
     const { rootCa } = this.cluster();
     try {
       const admitted = admit(store.view(), request, clock.now());
+      checkJoinLevel(store.view(), request.level);
       const { role, stored } = admitted;
       const nodeId = admitted.node?.id ?? newId(random);
       if (rootCa.rotation !== undefined && (request.level ?? 0) < CA_ROTATION.level) throw tooOld();

@@ -42,11 +42,16 @@ test("it does once upgraded, and loses the task and its saved table when downgra
   assert.match(workerLog(), /network table.*wire type/);
 });
 
-test("with --encrypt-data-path it cannot register", async () => {
+test("with --encrypt-data-path it can neither register nor join", async () => {
   await mixed.upgrade("w1");
   assert.match(await current("m1", "swarm", "update", "--encrypt-data-path"), /All overlay traffic .* is encrypted/);
   await mixed.replace("w1", "earlier");
   await untilMatch(workerLog, /the cluster has --encrypt-data-path, .* w1 runs 0\.2\.0: upgrade it/);
-  await mixed.upgrade("w1");
-  await lab.untilRunning("web", 2);
+  await earlier("w1", "swarm", "leave", "--force");
+  const token = (await current("m1", "swarm", "join-token", "-q", "worker")).trim();
+  const join = ["swarm", "join", "--token", token, `${lab.address("m1")}:2377`];
+  await assert.rejects(earlier("w1", ...join), /the cluster has --encrypt-data-path, .*: upgrade this node/);
+  await mixed.replace("w1", "current");
+  await current("w1", ...join);
+  assert.equal((await current("m1", "node", "ls", "-q")).trim().split("\n").length, 3, "the failed join adds no node");
 });
