@@ -51,7 +51,8 @@ export function tlsDial({ host, port, url }: TcpEndpoint, credentials: Credentia
 function unknownUserCa(url: string, { ca }: Credentials, error: unknown): SwarmError | undefined {
   const isUntrusted = UNTRUSTED.test((error as NodeJS.ErrnoException).code ?? "");
   if (!isUntrusted || new X509Certificate(ca).subject !== `CN=${USER_CA_NAME}`) return undefined;
-  const why = "all of the cluster's users were removed, or that address is not one of its managers";
+  const why =
+    "the cluster's user CA was replaced, all its users were removed, or that address is not one of its managers";
   const message = `Cannot connect to ${url} with these credentials: ${why}; ask an admin for a new context`;
   return new SwarmError("Unauthenticated", message, { cause: error });
 }

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type IdentityOptions, type Issuer, NodeIdentity } from "../../../../agent/identity/identity.ts";
-import { certificateReporter, joinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
+import { certificateReporter, joinCluster, rejoinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { TrustFollower } from "../../../../agent/identity/trust.ts";
-import { Authority } from "../../../../manager/ca/authority.ts";
+import { Authority, type CertificateSubject } from "../../../../manager/ca/authority.ts";
 import { driveRotations, prepareRotation } from "../../../../manager/ca/rotation.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -47,9 +47,9 @@ function joinAt(ca: ClusterCa, server: CaServer, options: IdentityOptions): Prom
   return joinCluster({ ...options, remotes: [server.address], token, availability, dial: tlsChannel }, signal);
 }
 
-function issuerOf(ca: ClusterCa, expiryMs = 3_600_000): Issuer {
+function issuerOf(ca: ClusterCa, changed: Partial<CertificateSubject> = {}): Issuer {
   return async (csrPem) => {
-    const subject = { nodeId: "n", clusterId: "c", role: "manager", expiryMs } as const;
+    const subject = { nodeId: "n", clusterId: "c", role: "manager", expiryMs: 3_600_000, ...changed } as const;
     return { ...(await (await Authority.open(sources, ca.root)).issue(csrPem, subject)), caPem: ca.root.certPem };
   };
 }
@@ -124,9 +124,28 @@ test("a node keeps the root of its certificate, and opens after a failure at any
   }
 });
 
+test("a node with another root is told so, and rejoins a restored cluster under its ID", async (t) => {
+  const [ca, later] = [await makeClusterCa({ seed: 1 }), await makeClusterCa({ seed: 2 })];
+  const server = await serveCa(ca);
+  t.after(() => server.close());
+  const { nodeId, clusterId } = (await joinAt(ca, server, await newOptions(t))).info;
+  await ca.store.update((tx) => tx.nodes.update({ ...(tx.nodes.get(nodeId) ?? assert.fail()), mayRejoin: true }));
+  const issuer = issuerOf(later, { nodeId, clusterId });
+  const identity = await NodeIdentity.create(await newOptions(t), { issuer, managers: [] }, signal);
+  const renew = renewingIssuer(() => identity, { addresses: () => [server.address], dial: tlsChannel });
+  await assert.rejects(identity.renew(renew, signal), /unknown root CA.*tsswarm swarm join/);
+  await rejoinCluster(identity, { remotes: [server.address], token: ca.workerToken, dial: tlsChannel }, signal);
+  await identity.renew(renew, signal);
+  assert.deepEqual([identity.info.nodeId, ...rootDigests(identity.tls.caPem)], [nodeId, ca.root.caDigest]);
+});
+
 test("a manager with an expired certificate signs its own for the key that the leader has on record", async (t) => {
   const ca = await makeClusterCa({ seed: 1 });
-  const identity = await NodeIdentity.create(await newOptions(t), { issuer: issuerOf(ca, -1), managers: [] }, signal);
+  const identity = await NodeIdentity.create(
+    await newOptions(t),
+    { issuer: issuerOf(ca, { expiryMs: -1 }), managers: [] },
+    signal,
+  );
   const before = identity.tls;
   const group = new Group(signal);
   identity.onChange(() => group.stop());
