@@ -13,7 +13,8 @@ await lab.run("network", "create", "-d", "overlay", "app");
 const flags = ["--network=app", "-p", "8080:80", "--route=web.test:80,tls=internal"];
 await lab.run("service", "create", "-q", "--name=web", ...flags, "tsswarm/demo:1");
 await lab.run("swarm", "update", "--autolock");
-const key = (await lab.run("swarm", "unlock-key", "-q")).trim();
+let key = (await lab.run("swarm", "unlock-key", "-q")).trim();
+const rotateKey = async (): Promise<string> => (await lab.run("swarm", "unlock-key", "--rotate", "-q")).trim();
 
 async function restartLocked(): Promise<void> {
   await lab.kill("m1");
@@ -38,6 +39,13 @@ test("while locked, it serves names, ports and routes, and its task continues af
   await unlock();
   await lab.untilRunning("web", 1);
   assert.equal((await lab.run("ps", "-aq")).trim(), container);
+});
+
+test("the CA and the unlock key rotate at the same time", async () => {
+  [, key] = await Promise.all([lab.run("swarm", "ca", "--rotate", "-q"), rotateKey()]);
+  await restartLocked();
+  await unlock();
+  await lab.untilRunning("web", 1);
 });
 
 test("backups must be encrypted, and a restored cluster prints its key and is locked", async () => {
