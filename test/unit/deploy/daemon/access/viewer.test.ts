@@ -36,6 +36,7 @@ const WEB = { ref: "shop_web" };
 const CONTROL: Readonly<Record<string, readonly object[]>> = {
   getCluster: [{}],
   getCurrentUser: [{}],
+  getTunnel: [{}],
   listNodes: [ALL],
   getNode: [{ ref: "m1" }],
   listClusterVolumes: [{ ...ALL, sizes: true }],
