@@ -26,7 +26,7 @@ test("a node with a certificate from a later root rejoins with a token, and its 
   let info = "";
   await eventually(
     async () =>
-      /unknown root CA.*tsswarm swarm join/.exec((info = (await lab.tsswarm("w1", ["info"])).stdout)) ?? undefined,
+      /unknown root CA.*tsswarm swarm join/.exec((info = (await lab.tsswarm("w1", ["info"])).stderr)) ?? undefined,
     () => info,
     { stepMs: 1_000 },
   );
