@@ -36,7 +36,11 @@ for (const node of ["m1", "m2", "w1"])
 await lab.create(
   ...["prometheus", "--network=monitoring", "--constraint=node.hostname==m1", "--publish=9090:9090"],
   ...["/lib", "/lib64"].filter((path) => existsSync(path)).map((path) => bind(path)),
-  ...[bind(PROGRAMS, "/opt"), bind(join(ROOT, "docs/examples"), "/conf"), bind(socket, "/var/run/docker.sock")],
+  ...[
+    bind(PROGRAMS, "/opt"),
+    bind(join(ROOT, "docs/examples/monitoring"), "/conf"),
+    bind(socket, "/var/run/docker.sock"),
+  ],
   ...["--entrypoint=/opt/prometheus", "tsswarm/demo:1", "--config.file=/conf/prometheus.yml"],
 );
 

@@ -29,7 +29,7 @@ services:
 
 configs:
   prometheus:
-    file: ../prometheus.yml
+    file: ./prometheus.yml
 
 networks:
   # Attach your own services to this network to have their tasks scraped.
