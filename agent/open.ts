@@ -301,6 +301,7 @@ export async function openAgentComponents(
     logger: logger.child("registries"),
   });
   const untrusted = new RegistryClient({ ...registries.options, forbids: isNodeLocal });
+  const adminRegistries = new RegistryClient({ ...registries.options, isForAdmins: true });
   const logins = new ClusterCredentials(clock);
   const loginsFor = async (
     registry: string,
@@ -321,7 +322,7 @@ export async function openAgentComponents(
       ...(await hostCredentials(registry, until)),
     ],
   });
-  const transfers = new Transfers({ images, registries });
+  const transfers = new Transfers({ images, registries: adminRegistries });
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }), options.strict);
   events.copyTo((event) => offerEvent(redis, event, nodeHostname));
   const volumes = new LocalVolumes({
@@ -397,7 +398,7 @@ export async function openAgentComponents(
       if (!signal.aborted) logger.warn("cannot clean up after an interrupted copy", { error: errorText(error) });
     });
   const builds = openBuilder({
-    ...{ ...buildOptions, records, images, engine, registries, loginsFor },
+    ...{ ...buildOptions, records, images, engine, registries: adminRegistries, loginsFor },
     runDir: join(runDir, "build"),
     cacheBytes: options.buildCacheBytes,
     strict: options.strict,
@@ -434,7 +435,7 @@ export async function openAgentComponents(
     lookup,
     restrictImages: (rights) => new RestrictedImages({ ...lookups, untrusted, hostCredentials }, rights),
     transfers,
-    registries,
+    registries: adminRegistries,
     repositories,
     volumes,
     volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),

@@ -16,6 +16,9 @@ export interface AddressRule {
 /** Returns the IP addresses of a name. */
 export type Resolver = (host: string) => Promise<readonly string[]>;
 
+/** The error code for an address that a rule forbids. */
+export const FORBIDDEN_ADDRESS = "FORBIDDEN_ADDRESS";
+
 export const systemResolver: Resolver = async (host) =>
   (await lookup(host, { all: true })).map(({ address }) => address);
 
@@ -36,7 +39,7 @@ export function isNodeLocal(address: string): boolean {
 }
 
 export class ForbiddenAddress extends Error {
-  readonly code = "FORBIDDEN_ADDRESS";
+  readonly code: string = FORBIDDEN_ADDRESS;
 
   constructor(host: string, { advice = "which only admins may reach" }: AddressRule) {
     super(`${host} is a loopback or link-local address of the node, ${advice}`);

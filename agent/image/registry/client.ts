@@ -39,6 +39,11 @@ export interface RegistryClientOptions {
    * addresses that this rule forbids only for a configured mirror.
    */
   readonly forbids?: AddressRule;
+  /**
+   * Set if no deployer can choose the registry. Unless the check is strict, a remote registry may then refer to any
+   * server at the node's own addresses. Otherwise that server needs a valid certificate.
+   */
+  readonly isForAdmins?: boolean;
   readonly strict?: Strict;
   /** Defaults to the host's. */
   readonly resolve?: Resolver;

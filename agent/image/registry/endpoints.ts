@@ -35,8 +35,9 @@ export interface EndpointsOptions {
   /** The URL of Docker Hub's registry. */
   readonly hub: string;
   readonly resolve: Resolver;
-  /** Whether the servers that an insecure registry refers to need a valid certificate. */
+  /** Whether the servers that a registry refers to fail where they would cause a warning. */
   readonly isStrict: boolean;
+  readonly isForAdmins?: boolean;
   readonly onWarning: (text: string) => void;
 }
 
@@ -94,7 +95,7 @@ export class Endpoints {
 
   /** Another server is judged by its own name and addresses. It shares only the endpoint's certs.d directory. */
   async #referred(url: URL, { bases: [base], name, route }: Omit<Endpoint, "routeTo">): Promise<ServerRoute> {
-    const { certificates, isStrict, onWarning } = this.#options;
+    const { certificates, isForAdmins = false, isStrict, onWarning } = this.#options;
     const host = bareHost(base.hostname);
     // A new lookup would let a remote registry's name server choose the answer.
     const isLocal =
@@ -108,11 +109,19 @@ export class Endpoints {
       );
       return route.tls;
     };
+    const onLocal = (): void =>
+      onWarning(
+        `the remote registry ${name} refers to ${url.host}, a loopback or link-local address of the node: if that is intended, add --insecure-registry ${url.host} (strict check "registry-tls")`,
+      );
+    // A name that merely resolves to loopback does not count, or a DNS answer could turn off verification.
+    const isInsecure = route.isListed || base.protocol === "http:" || host === "localhost" || isLoopback(host);
+    const isVerified = url.protocol === "https:" && !isInsecure;
     return {
       tls: route.tls.isVerified ? route.tls : await certificates.verified(name),
       isListed: false,
       isRemote: !isLocal,
-      onUnverified: !isStrict && (route.isListed || base.protocol === "http:") ? onUnverified : undefined,
+      onLocal: !isStrict && (isForAdmins || isVerified) ? onLocal : undefined,
+      onUnverified: !isStrict && isInsecure ? onUnverified : undefined,
     };
   }
 
@@ -137,7 +146,9 @@ export class Endpoints {
     }
     const addresses = all.filter((address) => isListed(address) || (includesLoopback && isLoopback(address)));
     if (addresses.length === 0) return undefined;
-    return { tls: await certificates.unverified(name), addresses, isListed: addresses.every(isListed) };
+    // No lookup can change an IP address, so a proxy may still be used for it.
+    const pinned = isIP(bareHost(url.hostname)) === 0 ? addresses : undefined;
+    return { tls: await certificates.unverified(name), addresses: pinned, isListed: addresses.every(isListed) };
   }
 
   async #addresses(url: URL): Promise<readonly string[]> {

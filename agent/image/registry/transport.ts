@@ -12,6 +12,7 @@ import { connectionError, isCertificateError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
 import {
   type AddressRule,
+  FORBIDDEN_ADDRESS,
   type Resolver,
   checkHost,
   guardedLookup,
@@ -36,6 +37,8 @@ export interface Route {
   readonly addresses?: readonly string[] | undefined;
   /** The server must not be at a loopback or link-local address. */
   readonly isRemote?: boolean;
+  /** If set, a server that breaks `isRemote` is used anyway. Called when it has responded. */
+  readonly onLocal?: (() => void) | undefined;
   /** Returns the settings for a second attempt, after the server's certificate was rejected. */
   readonly onUnverified?: (() => TlsSettings) | undefined;
 }
@@ -100,6 +103,22 @@ export class Transport {
    * response, or the signal's reason if it aborts.
    */
   async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    try {
+      return await this.#sendChecked(call, signal);
+    } catch (error) {
+      if (call.onLocal === undefined || !(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS)
+        throw error;
+      const answer = await this.#sendChecked({ ...call, isRemote: false }, signal).catch(() => {
+        signal.throwIfAborted();
+        // The second error would tell the registry's owner which of the node's ports are open.
+        throw error;
+      });
+      call.onLocal();
+      return answer;
+    }
+  }
+
+  async #sendChecked(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const { method, url } = call;
     const forbids = this.#rule(call);
     if (forbids !== undefined) {
@@ -115,7 +134,7 @@ export class Transport {
       return await this.#send(call, signal);
     } catch (error) {
       if (call.onUnverified !== undefined && isCertificateError(error))
-        return await this.send({ ...call, tls: call.onUnverified(), onUnverified: undefined }, signal);
+        return await this.#sendChecked({ ...call, tls: call.onUnverified(), onUnverified: undefined }, signal);
       if (!(error instanceof Stale)) throw error;
       return await this.#send(call, signal);
     }
