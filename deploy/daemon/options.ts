@@ -9,7 +9,7 @@ import type { LogLevel } from "../../proto/base/log.ts";
 import type { AddressPool, GenericResource, Ulimit } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
-import { type Strict, parseStrict } from "../../proto/model/strict.ts";
+import { type Strict, parseDaemonStrict } from "../../proto/model/strict.ts";
 import { checkUlimit, parseUlimit } from "../../proto/model/task/ulimit.ts";
 import {
   CONFIG_FILE_VARIABLE,
@@ -287,7 +287,7 @@ function optionsOf(command: Command): DaemonOptions {
     ...containers,
     usernsRemap: given.usernsRemap === "" ? undefined : given.usernsRemap,
     ...registries,
-    strict: parseStrict(given.strict),
+    strict: parseDaemonStrict(given.strict),
     logLevel,
   };
 }

@@ -19,7 +19,7 @@ export const STRICT_CHECKS = {
   "pids-limit": "Limits the processes of containers that set no limit",
   "redis-log-tails": "Sends the end of a task's log to Redis only with the redis log driver",
   "redis-worker-url": "Rejects a Redis setting that gives workers the managers' password",
-  "registry-tls": "Verifies the token servers and redirect targets of insecure registries",
+  "registry-tls": "Stops registries from referring to servers with invalid certificates or at the node's own addresses",
 } as const;
 
 export type StrictCheck = keyof typeof STRICT_CHECKS;
@@ -31,6 +31,9 @@ export const NOT_STRICT: Strict = new Set();
 
 const NAMES = (Object.keys(STRICT_CHECKS) as StrictCheck[]).sort();
 
+/** The checks that only the CLI applies. */
+const CLI_CHECKS: readonly StrictCheck[] = ["build-privileges", "compose-paths"];
+
 /** Each text is a comma-separated list of checks, or "all". The result is sorted. Throws InvalidArgument. */
 export function parseStrict(texts: readonly string[]): Strict {
   const names = texts.flatMap((text) => text.split(",")).map((name) => name.trim());
@@ -38,6 +41,15 @@ export function parseStrict(texts: readonly string[]): Strict {
   if (unknown !== undefined)
     throw invalid(`invalid strict check ${JSON.stringify(unknown)}: use "all" or any of ${NAMES.join(", ")}`);
   return new Set(NAMES.filter((name) => names.includes(name) || names.includes("all")));
+}
+
+/** Like `parseStrict`, but "all" leaves out the CLI's checks, and naming one is an error. */
+export function parseDaemonStrict(texts: readonly string[]): Strict {
+  const named = parseStrict(texts.flatMap((text) => text.split(",")).filter((name) => name.trim() !== "all"));
+  const foreign = CLI_CHECKS.find((name) => named.has(name));
+  if (foreign !== undefined)
+    throw invalid(`the strict check "${foreign}" belongs to the CLI: set it in ${STRICT_VARIABLE} where the CLI runs`);
+  return new Set([...parseStrict(texts)].filter((name) => !CLI_CHECKS.includes(name)));
 }
 
 /** The error for something that a check rejects. `problem` names the thing and the fix. */

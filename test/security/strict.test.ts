@@ -50,6 +50,7 @@ function untilConnected(users: string): Promise<true> {
 test("info shows the checks", async () => {
   assert.match(await on("m1", "info"), /^Strict Checks: +none$/m);
   assert.match(await on("w1", "info"), /^Strict Checks: +backup-encryption, .*pids-limit/m);
+  assert.doesNotMatch(await on("w1", "info"), /build-privileges|compose-paths/, "only the CLI applies these");
 });
 
 test("pids-limit applies to containers without a limit, also after an update", async () => {
@@ -133,7 +134,7 @@ test("the Redis user follows the role, and backup-encryption rejects a backup wi
   assert.partialDeepStrictEqual(await backup("w1", "--passphrase-file", "-"), { code: 0, stderr: "" });
   assert.match((await backup("m1")).stderr, /not encrypted, and has the CA's key and any stored registry passwords/);
   const accepted = await backup("m1", "--unencrypted");
-  assert.match(accepted.stdout, /registry passwords/);
+  assert.match(accepted.stdout, /^Backup of .*\nIt contains .* as a manager\.\n$/, "the two lines of 0.1.0");
   assert.doesNotMatch(accepted.stderr, /not encrypted/);
   await on("m1", "node demote w1");
   await untilConnected("tsswarm-worker");

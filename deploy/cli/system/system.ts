@@ -42,8 +42,7 @@ export function addSystem(command: Command, context: Context): void {
         context,
         passphrase !== ""
           ? "The backup is encrypted and cannot be read or restored without the passphrase."
-          : "It contains the swarm's keys and join tokens: anyone who can read it can join the swarm as a manager.\n" +
-              "That includes the keys of the CAs, and any stored registry passwords.",
+          : "It contains the swarm's keys and join tokens: anyone who can read it can join the swarm as a manager.",
       );
     });
 

@@ -24,6 +24,13 @@ test("the daemon has no check on unless --strict names it", () => {
   assert.deepEqual([...strict], ["link-local", "pids-limit"]);
 });
 
+test("the daemon does not claim the checks that only the CLI applies", () => {
+  const { strict } = parseDaemonOptions(["--strict", "all"]);
+  const left = [...parseStrict(["all"])].filter((name) => !strict.has(name));
+  assert.deepEqual(left, ["build-privileges", "compose-paths"]);
+  assert.throws(() => parseDaemonOptions(["--strict", "all,compose-paths"]), /"compose-paths" .*TSSWARM_STRICT/);
+});
+
 test("the reference has a row for each check", () => {
   const page = readFileSync(join(ROOT, "docs/reference/strict.md"), "utf8");
   assert.deepEqual([...page.matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, name]) => name).sort(), ALL);
