@@ -85,10 +85,15 @@ function tests(): void {
     inside(far.pid, `ip addr add ${host}/32 dev eth0`);
     sh(`ip route add ${host} dev side`);
     t.after(() => sh(`ip route delete ${host}`));
+    // Within a blocked range, and served by the test's own host.
+    const hostV6 = "fd00:ec2:0:201::9";
+    inside(far.pid, `ip addr add ${hostV6}/128 dev eth0 nodad`);
+    sh(`ip route add ${hostV6} via fd88::2`);
+    t.after(() => sh(`ip route delete ${hostV6}`));
     const { peer } = await lab.container(t);
-    await expect(peer, [host], ["far 10.8.0.1"]);
+    await expect(peer, [host, hostV6], ["far 10.8.0.1", "far fd88::1"]);
     await restart({ strict: parseStrict(["link-local"]) });
-    await expect(peer, [host, ...FAR], ["lost", "far 10.8.0.1", "far fd88::1"]);
+    await expect(peer, [host, hostV6, ...FAR], [...LOST, "far 10.8.0.1", "far fd88::1"]);
     for (const protocol of ["udp", "tcp"] as const) {
       await far.serve({ protocol, port: 53, name: "dns" });
       // A UDP server that is not bound to one address replies from the first.
