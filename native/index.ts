@@ -42,6 +42,7 @@ export * as blocking from "./files/blocking.ts";
 export { FileWorkers } from "./files/file-workers.ts";
 export type { FileChange } from "./files/layer-changes.ts";
 export type { PathInfo } from "./files/root-paths.ts";
+export { usernsObstacle } from "./files/userns-probe.ts";
 export { type RootView, viewRunning, viewStopped } from "./files/root-view.ts";
 export { findHaproxy, locateHaproxy } from "./haproxy.ts";
 export { deviceNumbers } from "./device-numbers.ts";

@@ -54,7 +54,7 @@ export function rejectedByLevel(node: NormalizedNode, level: number): Rejection 
 export function rejectedByUserns(node: NormalizedNode): Rejection {
   return {
     message: "the task needs a user namespace with idmapped mounts: the node does not support them",
-    remedy: `run "tsswarm doctor" on ${nodeName(node)}, and fix what it names`,
+    remedy: `run "tsswarm doctor" on ${nodeName(node)}, fix its userns check and restart the daemon`,
   };
 }
 

@@ -13,6 +13,7 @@ import { type Context, print } from "../context.ts";
 import { checkIsolation } from "./isolation.ts";
 import { portHolders } from "./port-holders.ts";
 import { checkPorts, storedClusterPort } from "./ports.ts";
+import { checkUserNamespaces } from "./userns.ts";
 import { checkVolumeEngines } from "./volumes.ts";
 
 const FREE_BYTES_MIN = 1_073_741_824;
@@ -28,6 +29,7 @@ export function addDoctor(command: Command, context: Context): void {
       const stateDir = options.stateDir ?? configured.stateDir;
       const checks = [
         ...(await checkKernel(context.signal)),
+        ...(await checkUserNamespaces(nearestExisting(stateDir), context.signal)),
         ...(await checkIsolation(context)),
         ...checkPorts({
           holders: portHolders(),
@@ -75,12 +77,15 @@ function verdict({ ok, optional }: KernelCheck): string {
   return optional ? "without" : "MISSING";
 }
 
+function nearestExisting(path: string): string {
+  return existsSync(path) ? path : nearestExisting(dirname(path));
+}
+
 /** Checks that the directory, or its nearest existing parent, is writable and has free space. */
 function checkStateDir(stateDir: string): KernelCheck {
   // Scripts select the check by this name.
   const name = "state folder";
-  let dir = stateDir;
-  while (!existsSync(dir)) dir = dirname(dir);
+  const dir = nearestExisting(stateDir);
   try {
     accessSync(dir, constants.W_OK);
     const { bavail, bfree, blocks, bsize } = statfsSync(dir);
