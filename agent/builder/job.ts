@@ -20,7 +20,7 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   /** `<run>/build`, for secrets and sockets. */
   readonly runDir: string;
   readonly images: Pick<ImageStore, "building"> & TransfersOptions["images"];
-  readonly engine: Pick<ContainerEngine, "create" | "defaultIdMap" | "events" | "lend">;
+  readonly engine: Pick<ContainerEngine, "create" | "events" | "idMapFor" | "lend">;
   readonly registries: Registries;
   readonly loginsFor: ImageProviderOptions["loginsFor"];
   readonly hostPlatform: Platform;

@@ -52,6 +52,8 @@ export interface BuildRestriction {
   /** Builds share cached steps and cache mounts only within the same scope. */
   readonly cacheScope: string;
   readonly images: RestrictedImages;
+  /** RUN steps get a user namespace, whatever the node's default. */
+  readonly requiresUserns?: boolean;
 }
 
 /** Forwards one connection to the agent until either end closes. */

@@ -75,9 +75,9 @@ export class ContainerEngine implements Engine {
     return { [Symbol.dispose]: () => void this.#lent.delete(image.id) };
   }
 
-  /** The range of a container that does not choose its user namespace. Undefined for the host's namespace. */
-  defaultIdMap(): IdMap | undefined {
-    return idMapFor("", this.#deps.userns);
+  /** The range of a container with this --userns. Undefined for the host's namespace. Throws as `create` does. */
+  idMapFor(usernsMode: string): IdMap | undefined {
+    return idMapFor(usernsMode, this.#deps.userns);
   }
 
   find(ref: string): EngineContainer {

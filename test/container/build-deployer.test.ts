@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type BuildRequest, RestrictedImages, Transfers } from "../../agent/index.ts";
 import { CACHE_FIELD } from "../../agent/builder/cache/remote.ts";
+import { DEFAULT_ID_MAP } from "../../agent/container/userns/range.ts";
 import type { GateDeps } from "../../deploy/daemon/access/deps.ts";
 import { restrictLocalImages } from "../../deploy/daemon/access/images/local.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
@@ -104,6 +105,18 @@ test("cached steps and cache mounts are not shared with other scopes or with adm
   const { ran, warnings } = await buildAs("shop", `FROM ${BASE}\nRUN echo secret >/pin`, { cacheFrom: ["bank-api"] });
   assert.equal(ran.length, 1);
   assert.match(warnings.join(), /ignoring cache bank-api/);
+});
+
+test("steps get a user namespace if the user requires one, and do not run on a node that has none", async () => {
+  const file = `FROM ${BASE}\nRUN read inside outside rest </proc/self/uid_map; echo $outside`;
+  const restriction = { cacheScope: "confined", images: imagesOf("shop"), requiresUserns: true };
+  assert.equal((await buildAs("shop", file)).log, "0\n");
+  assert.equal((await buildAs("shop", file, { restriction })).log, `${DEFAULT_ID_MAP.uid}\n`);
+  const unable = await openBuildNode("unable", undefined, { idMap: DEFAULT_ID_MAP, isDefault: false, obstacle: "no" });
+  await assert.rejects(
+    unable.build("FROM scratch\nRUN true", { restriction, output: { kind: "cache" } }),
+    /must run in a user namespace, which this manager cannot create/,
+  );
 });
 
 test("an imported cache cannot write the records of another scope", async () => {

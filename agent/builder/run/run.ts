@@ -1,10 +1,11 @@
 // Executes a RUN step in a container on top of the current layers, and packs its changes as a new layer.
 
+import type { IdMap } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { USERNS_HOST } from "../../../proto/model/task/userns.ts";
+import { USERNS_HOST, USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { logFailure } from "../../engine/errors.ts";
 import { longId } from "../../engine/deps.ts";
 import type { EngineContainer } from "../../engine/types.ts";
@@ -34,7 +35,7 @@ interface RunRequest {
 export async function* runStep(job: Job, { inputs, onto, platform, run, shown }: RunRequest): LayerTar {
   const { engine, random, request, signal, workers } = job;
   await using held = new AsyncDisposableStack();
-  const idMap = run.isInsecure ? undefined : engine.defaultIdMap();
+  const idMap = idMapOf(job, run);
   const mounted = await mountAll(job, { mounts: run.mounts, inputs, held, idMap });
   const layers = onto.layers.length > 0 ? onto.layers : [await job.newDirectory()];
   const proxies = [...(request.args ?? [])]
@@ -87,6 +88,26 @@ export function runCacheInputs(run: Run, request: BuildRequest): readonly unknow
   ];
 }
 
+function usernsModeOf({ restriction }: BuildRequest, { isInsecure }: Run): string {
+  if (restriction?.requiresUserns === true) return USERNS_PRIVATE;
+  // The entitlement security.insecure grants the host's root.
+  return isInsecure ? USERNS_HOST : "";
+}
+
+function idMapOf({ engine, request }: Job, run: Run): IdMap | undefined {
+  try {
+    return engine.idMapFor(usernsModeOf(request, run));
+  } catch (error) {
+    if (!isSwarmError(error, "FailedPrecondition")) throw error;
+    throw new SwarmError(
+      "FailedPrecondition",
+      "the user's RUN steps must run in a user namespace, which this manager cannot create: " +
+        'build on another manager, or ask an admin to run "tsswarm doctor" on this one',
+      { cause: error },
+    );
+  }
+}
+
 function hostnameOf({ args }: BuildRequest): string {
   return args?.get("BUILDKIT_SANDBOX_HOSTNAME") ?? HOSTNAME;
 }
@@ -114,8 +135,7 @@ function configOf(
       ...{ image, mounts, ulimits, args: run.words, user: run.user, dir: run.dir, logDriver: "none" },
       hostname: hostnameOf(request),
       hosts: lines,
-      // The entitlement security.insecure grants the host's root.
-      usernsMode: run.isInsecure ? USERNS_HOST : "",
+      usernsMode: usernsModeOf(request, run),
     },
     limits: { memoryBytes },
     options: {

@@ -6,6 +6,7 @@ import type { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
+import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { servicesReferencing } from "../../control/secrets/usage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkImages } from "../images/check.ts";
@@ -70,6 +71,10 @@ function checkDockerForm(review: Review, { dockerForm, name }: NormalizedService
 /** Checks the access that code in the service's containers has. */
 export function checkTaskAccess(review: Review, spec: NormalizedServiceSpec, planned: ReadTx = review.view): void {
   applyRules(TASK_RULES, spec.task, { review, stack: stackOf(spec) ?? "", planned, spec, before: spec });
+  if (review.user.spec.limits.requireUserns && spec.task.container.usernsMode !== USERNS_PRIVATE)
+    review.reject(
+      `it has no user namespace, and the user's tasks need one: run "service update --userns private ${spec.name}"`,
+    );
 }
 
 export function checkNetwork(review: Review, change: Change<NetworkSpec>): void {

@@ -51,6 +51,8 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
     return { ...attachment, aliases: attachment.aliases.filter((alias) => alias !== key) };
   });
   const usernsMode = container.usernsMode || (user.spec.limits.requireUserns ? USERNS_PRIVATE : "");
+  if (usernsMode !== container.usernsMode && before !== undefined && before.task.container.usernsMode !== usernsMode)
+    warnings.push("the user's tasks must run in user namespaces, so its tasks are replaced with --userns private");
   const task = {
     ...spec.task,
     container: { ...container, mounts, usernsMode },

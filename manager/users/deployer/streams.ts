@@ -5,7 +5,6 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import type { StreamOpen } from "../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
-import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -26,8 +25,6 @@ export function checkExec(review: Review, task: NormalizedTask, { kind }: Stream
   const node = view.nodes.get(task.nodeId);
   if (user.spec.limits.excludeManagers && node?.spec.role === NodeRole.MANAGER)
     review.reject("it runs on a manager, and the user is excluded from managers");
-  if (user.spec.limits.requireUserns && task.spec.container.usernsMode !== USERNS_PRIVATE)
-    review.reject("it has no user namespace, and the user's tasks require one: deploy the service again");
   review.finish(`enter task ${taskName(task)}`);
 }
 

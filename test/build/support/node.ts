@@ -15,6 +15,7 @@ import {
   openBuilder,
 } from "../../../agent/index.ts";
 import { DEFAULT_PATH } from "../../../agent/container/spec/process.ts";
+import type { UserNamespaces } from "../../../agent/container/userns/node.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { openCgroups } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
@@ -63,7 +64,7 @@ after(async () => {
 });
 
 /** Reusing a name simulates a daemon restart. */
-export async function openBuildNode(name: string, cacheBytes?: number): Promise<BuildNode> {
+export async function openBuildNode(name: string, cacheBytes?: number, userns?: UserNamespaces): Promise<BuildNode> {
   const dir = join(bed.base, name);
   const common = { dir: join(dir, "build"), clock, logger, random };
   const records = new CacheRecords(common);
@@ -76,7 +77,7 @@ export async function openBuildNode(name: string, cacheBytes?: number): Promise<
   await records.open();
   await images.open(NEVER);
   if ((await images.find(BASE)) === undefined) await importBase(images, BASE, busyboxTar());
-  const { close: closeEngine, engine } = await openEngine(bed, name);
+  const { close: closeEngine, engine } = await openEngine(bed, name, userns && { userns });
   const builds = openBuilder({
     ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
     registries: testClient().client,

@@ -66,7 +66,8 @@ export function restrictBuild(request: BuildRequest, images: RestrictedImages): 
   const memoryBytes = limit === undefined || (asked > 0 && asked < limit) ? asked : Math.max(1, limit);
   // A user who loses a stack also loses the cache that its builds left.
   const cacheScope = [user.id, ...user.spec.stacks.toSorted()].join(" ");
-  return { ...request, run: { ...request.run, memoryBytes }, restriction: { cacheScope, images } };
+  const restriction = { cacheScope, images, requiresUserns: user.spec.limits.requireUserns };
+  return { ...request, run: { ...request.run, memoryBytes }, restriction };
 }
 
 function checkGrants(user: NormalizedUser, { cacheTo = [], output }: BuildRequest): void {

@@ -65,6 +65,11 @@ test("steps get at most the user's memory limit, and the cache belongs to one us
   assert.equal(new Set(builds.map(({ restriction }) => restriction?.cacheScope)).size, 3);
 });
 
+test("--require-userns applies to the user's builds", () => {
+  for (const requireUserns of [true, false])
+    assert.equal(restrict({}, { limits: { requireUserns } }).restriction?.requiresUserns, requireUserns);
+});
+
 test("a session is found only by the caller who opened it", () => {
   const backend = { clock: systemClock } as Backend;
   const callers = [{ kind: "user", keyHash: "a" }, { kind: "user", keyHash: "b" }, { kind: "local" }];
