@@ -6,6 +6,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { Cluster } from "../../proto/gen/objects.ts";
+import { normalizeCluster } from "../../proto/model/objects.ts";
 import { NamespaceMode, NodeRole } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { specDifferences } from "../../proto/model/service/spec-diff.ts";
@@ -110,7 +112,14 @@ test("while a manager is too old, a stack deploys and redeploys without shm_size
 
 test("a create through Docker's API warns about the settings that it only shows", async () => {
   const cluster = await ServiceCluster.start();
-  const ContainerSpec = { Privileged: true, Devices: ["/dev/fuse"], PidMode: "host", IpcMode: "host", ShmSize: 1 };
+  const ContainerSpec = {
+    Privileged: true,
+    Devices: ["/dev/fuse"],
+    PidMode: "host",
+    IpcMode: "host",
+    ShmSize: 1,
+    UsernsMode: "private",
+  };
   assert.deepEqual(await cluster.create("api", { api: { TaskTemplate: { ContainerSpec } } }), await created("api", {}));
   for (const key of Object.keys(ContainerSpec))
     assert.match(cluster.warnings, new RegExp(`${key} is ignored: .*tsswarm service update`));
@@ -175,4 +184,38 @@ test("a user namespace excludes privileges that need the host's", async () => {
     created("cli", { cli: ["--userns=private", "--privileged", "--pid=host"] }),
     /--privileged and --pid host cannot be used in a user namespace: remove them, or use --userns host/,
   );
+  const cluster = await ServiceCluster.start();
+  cluster.fake.createNetwork("host", { driver: "host" });
+  await assert.rejects(
+    cluster.run(["service", "create", "-d", "--userns=private", "--network=host", "web:1"]),
+    /--network host cannot be used in a user namespace/,
+  );
+});
+
+test("a stack's service leaves its user namespace only when allowed, or with a warning", async () => {
+  const cluster = await ServiceCluster.start();
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", needsLevel: 3 }))));
+  cluster.fake.changeNode("n1", (node) => ({
+    ...node,
+    description: { ...node.description, engineVersion: "0.3.0", userNamespaces: true },
+  }));
+  const [confined, host] = [{ userns_mode: "private" }, { userns_mode: "host" }];
+  await cluster.create("stack", { stack: confined });
+  assert.equal((await redeploy(cluster, { stack: host })).usernsMode, "private");
+  assert.match(cluster.warnings, /userns is ignored: deploy with --allow userns/);
+  assert.equal((await redeploy(cluster, { stack: host, stackFlags: ["--allow=userns"] })).usernsMode, "host");
+  await assert.rejects(redeploy(cluster, { stack: host }), /would lose userns: add --allow userns/);
+  await redeploy(cluster, { stack: confined });
+  assert.doesNotMatch(cluster.warnings, /it loses/);
+  assert.equal((await redeploy(cluster, {})).usernsMode, "");
+  assert.match(cluster.warnings, /service shop_web: it loses --userns private: to keep it, add userns_mode: private/);
+});
+
+test("an update through Docker's API keeps the user namespace, and --userns default removes it", async () => {
+  const cluster = await ServiceCluster.start();
+  const cli = ["--userns=private"];
+  await cluster.create("cli", { cli });
+  await cluster.updateThroughApi({ api: { TaskTemplate: { ContainerSpec: { Env: ["A=1"] } } } }, 44);
+  assert.equal(cluster.spec.task.container.usernsMode, "private");
+  assert.equal((await created("cli", { cli, cliUpdate: ["--userns=default"] })).task.container.usernsMode, "");
 });

@@ -23,9 +23,7 @@ export async function changeService(context: Context, ref: string, change: Chang
   return retryOnConflict(async () => {
     const service = normalizeService(await control.getService({ ref }, { signal }));
     const { id, meta } = service;
-    return control.updateService(
-      { ...UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true }), ...(await change(service)) },
-      { signal },
-    );
+    const request = UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true, knowsUserns: true });
+    return control.updateService({ ...request, ...(await change(service)) }, { signal });
   });
 }

@@ -5,10 +5,11 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import { setValue } from "../../../proto/fields/stored.ts";
 import type { ContainerSpec, ServiceSpec } from "../../../proto/gen/specs.ts";
-import type { StackSpec } from "../../../proto/gen/stacks.ts";
+import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { PRIVILEGES } from "../../../proto/model/service/privileges.ts";
+import { PRIVILEGES, type Privilege } from "../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { USERNS_HOST, USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
@@ -34,9 +35,10 @@ export async function allowedStack(
   if ([...withheld.values()].flat().length === 0 && !hasPending) return stack;
   const deployed = await deployedContainers(context, stack.name);
   checkNoneLost(withheld, deployed);
-  if (!hasPending) return stack;
+  const confined = stack.services.map((service) => withKeptUserns(service, { withheld, deployed }));
+  if (!hasPending) return { ...stack, services: confined };
   const isUpgraded = await withRetries(context, () => areManagersUpgraded(context));
-  const services = stack.services.map((service) => {
+  const services = confined.map((service) => {
     const { spec } = service;
     const ignored = pending(spec, deployed.get(spec?.name ?? "")).filter(({ isApplied }) => !(isApplied ?? isUpgraded));
     if (spec === undefined || ignored.length === 0) return service;
@@ -53,10 +55,25 @@ export async function allowedStack(
   return { ...stack, services };
 }
 
+/** An ignored `userns_mode: host` must not take a service out of its user namespace. */
+function withKeptUserns(
+  service: StackService,
+  { deployed, withheld }: Pick<ConvertedStack, "withheld"> & { readonly deployed: Deployed },
+): StackService {
+  const spec = normalizeServiceSpec(service.spec);
+  const usernsMode = deployed.get(spec.name)?.usernsMode;
+  if (usernsMode !== USERNS_PRIVATE || withheld.get(spec.name)?.includes("userns") !== true) return service;
+  return { ...service, spec: { ...spec, task: { ...spec.task, container: { ...spec.task.container, usernsMode } } } };
+}
+
 function checkNoneLost(withheld: ConvertedStack["withheld"], deployed: Deployed): void {
   for (const [name, privileges] of withheld) {
     const container = deployed.get(name) ?? CONTAINER.empty;
-    const lost = privileges.filter((each) => setValue(CONTAINER.empty, container, PRIVILEGES[each]) !== undefined);
+    const has = (each: Privilege): boolean =>
+      each === "userns"
+        ? container.usernsMode === USERNS_HOST
+        : setValue(CONTAINER.empty, container, PRIVILEGES[each]) !== undefined;
+    const lost = privileges.filter(has);
     if (lost.length > 0)
       throw new SwarmError(
         "FailedPrecondition",

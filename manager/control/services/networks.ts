@@ -13,6 +13,7 @@ import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts
 import type { NormalizedNetwork, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { USERNS_PRIVATE, usernsConflictText } from "../../../proto/model/task/userns.ts";
 import { reservedPortsOf } from "../../addresses/reserved-ports.ts";
 import { offsetOf, spanOf } from "../../addresses/span.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -123,6 +124,8 @@ function checkAttachment(network: NormalizedNetwork, { endpoint, task }: Normali
   if (driver !== HOST_DRIVER && driver !== NULL_DRIVER) return;
   if (task.networks.length > 1)
     throw fieldError(`${path}.target`, `network ${name} cannot be combined with other networks`);
+  if (driver === HOST_DRIVER && task.container.usernsMode === USERNS_PRIVATE)
+    throw fieldError(`${path}.target`, usernsConflictText(["--network host"]));
   checkNoIngressPorts(endpoint, name);
 }
 

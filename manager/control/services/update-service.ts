@@ -69,10 +69,16 @@ export async function updateService(
     const { spec: before } = service;
     const merged =
       requested &&
-      withEffectiveDigest(effectiveSpec(tx, requested, { before, store: deps.store }), {
-        before,
-        isResolved: request.imageResolved === true,
-      });
+      withEffectiveDigest(
+        effectiveSpec(tx, request.knowsUserns === true ? requested : withUsernsOf(before, requested), {
+          before,
+          store: deps.store,
+        }),
+        {
+          before,
+          isResolved: request.imageResolved === true,
+        },
+      );
     ignored.push(...checkAgainstAutoscaler(tx, service, { requested: merged, version: request.version }));
     const change = merged === undefined ? rollbackChange(tx, service, request) : forward(merged);
     checkImmutable(service, change.spec, request);
@@ -105,6 +111,13 @@ export async function updateService(
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
   ];
   return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
+}
+
+/** Clients before 0.3.0 drop the mode when they write a spec back, which would run the tasks as the host's root. */
+function withUsernsOf(before: NormalizedServiceSpec, requested: NormalizedServiceSpec): NormalizedServiceSpec {
+  const { task } = requested;
+  const usernsMode = task.container.usernsMode || before.task.container.usernsMode;
+  return { ...requested, task: { ...task, container: { ...task.container, usernsMode } } };
 }
 
 /** Returns the service as it would be after an update to this spec. */

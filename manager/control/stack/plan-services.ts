@@ -9,6 +9,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
+import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
@@ -61,13 +62,21 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
     if (service === undefined) return;
+    const before = draft.real.services.get(service.id)?.spec;
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...omittedLogWarnings(requested, service),
-      ...backupWarnings(draft.real.services.get(service.id)?.spec, service.spec),
+      ...backupWarnings(before, service.spec),
+      ...usernsWarnings(before, service.spec),
     ];
     draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));
   });
+}
+
+/** The file may never have had the key, because a deployer's services get the mode from --require-userns. */
+function usernsWarnings(before: NormalizedServiceSpec | undefined, after: NormalizedServiceSpec): readonly string[] {
+  const isLost = before?.task.container.usernsMode === USERNS_PRIVATE && after.task.container.usernsMode === "";
+  return isLost ? ["it loses --userns private: to keep it, add userns_mode: private to the file"] : [];
 }
 
 function titleOf({ spec }: Pick<StackService, "spec">): string {

@@ -1,4 +1,4 @@
-// A standalone container with a user namespace, through a downgrade to 0.2.0 and back.
+// User namespaces and 0.2.0: a container through a downgrade and back, and the first service after an upgrade.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,4 +20,14 @@ test("0.2.0 keeps the container, but does not start it without its user namespac
   await mixed.replace("m1", "current");
   await lab.run("start", "kept");
   assert.match(await lab.run("exec", "kept", "cat", "/proc/self/uid_map"), /2100000000/);
+});
+
+test("the first service with a user namespace is placed, although the node's support was not stored", async () => {
+  const node = (): Promise<string> => lab.run("node", "inspect", "--pretty", "m1");
+  assert.doesNotMatch(await node(), /User Namespaces/);
+  await lab.run("service", "create", "--quiet", "--name", "web", "--userns", "private", DEMO);
+  assert.match(await node(), /User Namespaces:\s+Yes/);
+  await mixed.earlier("m1", "service", "scale", "web=2");
+  for (const { status } of await lab.untilRunning("web", 2))
+    assert.match(await lab.run("exec", status.container?.containerId ?? "", "cat", "/proc/self/uid_map"), /2100000000/);
 });

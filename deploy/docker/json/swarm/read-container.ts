@@ -46,7 +46,7 @@ export function serviceWarnings(service: Fields): readonly string[] {
 /** Warnings for the settings that inspect shows and a create does not read. An update keeps them. */
 export function outputOnlyWarnings(service: Fields): readonly string[] {
   const container = service.object("TaskTemplate").object("ContainerSpec");
-  return ["Privileged", "Devices", "PidMode", "IpcMode", "ShmSize"]
+  return ["Privileged", "Devices", "PidMode", "IpcMode", "ShmSize", "UsernsMode"]
     .filter((key) => container.has(key))
     .map((key) => `${key} is ignored: Docker's API cannot set it for a service; use "tsswarm service update"`);
 }
