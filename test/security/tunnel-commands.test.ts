@@ -52,7 +52,7 @@ test("a rotation replaces every key, also that of a node that is down, once it r
   const before = await keys();
   await lab.stop("w2");
   const { code, stderr } = await lab.tsswarm("m1", ["swarm", "tunnel-key", "--rotate"]);
-  assert.deepEqual([code, stderr.endsWith("when they return: w2\n")], [0, true], stderr);
+  assert.deepEqual([code, stderr.includes("these nodes are down: w2.")], [1, true], stderr);
   assert.deepEqual(
     (await keys()).map((key) => before.includes(key)),
     [false, false, false, true],

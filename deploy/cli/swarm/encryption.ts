@@ -39,13 +39,14 @@ export async function checkEncryptionFlags(context: Context, options: Encryption
     await checkDaemonSupports(context, ENCRYPTION);
 }
 
-/** Call it after the settings were stored. Throws FailedPrecondition if a node that is up does not apply them. */
+/** Call it after the settings were stored. Throws FailedPrecondition if a node does not apply them. */
 export async function untilEncryptionApplied(context: Context, options: EncryptionOptions): Promise<void> {
   const { encryptDataPath, tunnelPort } = options;
   if (encryptDataPath === undefined && tunnelPort === undefined) return;
   const isOn = encryptDataPath === true;
   const isApplied = await untilTunnelApplied(context, {
     what: "the setting",
+    meanwhile: `Until they return, containers that still run there ${isOn ? "may send in clear" : "use the old setting"}.`,
     isDone: ({ applied, entry }) => applied && (!isOn || entry !== undefined),
     // A new cluster is created before its node has reported.
     obstacle: ({ problem, support }) => (isOn && support !== undefined ? problem : ""),

@@ -58,6 +58,7 @@ async function rotateKeys(context: Context, { detach }: { readonly detach: boole
   if (detach) return;
   const isComplete = await untilTunnelApplied(context, {
     what: "the key rotation",
+    meanwhile: "Until they return, their old keys stay valid, and containers that still run there may be cut off.",
     isDone: ({ entry }) => entry?.rotateKey === false,
     progress: ({ entry, name }) => `${name}: ${entry?.publicKey ?? ""}`,
     skips: ({ problem }) => problem !== "",

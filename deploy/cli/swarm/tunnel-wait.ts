@@ -5,7 +5,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print } from "../context.ts";
 
 const POLL_MS = 250;
 /** How long the wait lasts after the last node finished. */
@@ -15,6 +15,8 @@ const NAMED_MAX = 10;
 export interface TunnelChange {
   /** For messages: "the setting". */
   readonly what: string;
+  /** A sentence about what it means that some nodes are down. */
+  readonly meanwhile: string;
   /** Whether the node's own part is complete. It is then printed with `progress`. */
   readonly isDone: (node: NodeTunnel) => boolean;
   readonly progress?: (node: NodeTunnel) => string;
@@ -24,16 +26,12 @@ export interface TunnelChange {
   readonly obstacle?: (node: NodeTunnel) => string;
 }
 
-/** Returns false if interrupted. Warns about nodes that are down. Throws FailedPrecondition if another one stalls. */
+/** Returns false if interrupted. Throws FailedPrecondition if a node stalls or, after the others finish, is down. */
 export async function untilTunnelApplied(context: Context, change: TunnelChange): Promise<boolean> {
   try {
-    const down = (await poll(context, change)).filter((node) => node.down).map(({ name }) => name);
-    if (down.length > 0)
-      warn(
-        context,
-        `WARNING: these nodes are down, and will apply ${change.what} when they return: ${shortList(down, NAMED_MAX)}`,
-      );
-    return true;
+    const down = (await poll(context, change)).filter((node) => node.down && !change.isDone(node));
+    if (down.length === 0) return true;
+    throw unfinished(change, `these nodes are down: ${namesOf(down)}. ${change.meanwhile} Start them, or remove them`);
   } catch (error) {
     if (!isSwarmError(error, "Cancelled") && !(error instanceof Error && error.name === "AbortError")) throw error;
     print(context, "Operation continuing in background.\nUse `tsswarm swarm tunnel-key` to check progress.");
@@ -47,7 +45,7 @@ export function failureOf({ error, name }: NodeTunnel): string {
 
 async function poll(context: Context, change: TunnelChange): Promise<readonly NodeTunnel[]> {
   const { signal } = context;
-  const { isDone, progress, skips = () => false, what } = change;
+  const { isDone, progress, skips = () => false } = change;
   const control = await context.control();
   const finished = new Set<string>();
   let sinceMs = context.now();
@@ -66,17 +64,19 @@ async function poll(context: Context, change: TunnelChange): Promise<readonly No
     if ("nodes" in status && status.nodes.length > 0 && late.length === 0) return nodes;
     const obstacle = late.map((node) => failureOf(node) || (change.obstacle?.(node) ?? "")).find((text) => text !== "");
     if (obstacle !== undefined || context.now() - sinceMs >= STALLED_MS) {
-      const names = shortList(
-        late.map(({ name }) => name),
-        NAMED_MAX,
-      );
       const silence =
-        "nodes" in status ? `no confirmation from ${names}: check the daemon's log there` : status.message;
-      throw new SwarmError(
-        "FailedPrecondition",
-        `${what} is saved, but not every node has applied it; ${obstacle ?? silence}`,
-      );
+        "nodes" in status ? `no confirmation from ${namesOf(late)}: check the daemon's log there` : status.message;
+      throw unfinished(change, obstacle ?? silence);
     }
     await sleep(POLL_MS, undefined, { signal });
   }
+}
+
+function unfinished({ what }: TunnelChange, reason: string): SwarmError {
+  return new SwarmError("FailedPrecondition", `${what} is saved, but not every node has applied it; ${reason}`);
+}
+
+function namesOf(nodes: readonly NodeTunnel[]): string {
+  const names = nodes.map(({ name }) => name);
+  return shortList(names, NAMED_MAX);
 }
