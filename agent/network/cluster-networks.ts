@@ -186,6 +186,7 @@ export class ClusterNetworks {
    */
   async take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined> {
     return this.#turn.run(async () => {
+      if (this.#table.wouldEncrypt(message)) await this.#file.discard();
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
       if (changes.nodes.size > 0) this.#survey.measureSoon();

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { appendFile, mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { writeAtomic } from "../../../proto/base/durable.ts";
+import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
@@ -69,6 +69,23 @@ export class TableFile {
     await this.flush();
     this.#isIntact = this.#hasNoted = false;
     await rm(join(this.#options.dir, FILE), { force: true });
+  }
+
+  /**
+   * Call this before encrypting a network that the file may list as plain. Writes are not synced and can fail, and a
+   * daemon that started from such a file would send in clear again. Without one, it leaves the kernel as it is.
+   */
+  async discard(): Promise<void> {
+    const { dir, logger } = this.#options;
+    if (!this.exists()) return;
+    try {
+      await this.remove();
+      await syncDirectory(dir);
+    } catch (error) {
+      logger.error("failed to delete the saved network table, which has unencrypted networks", {
+        error: errorText(error),
+      });
+    }
   }
 
   /** Appends the changes and schedules a rewrite. The table is encoded when the rewrite happens. */

@@ -1,9 +1,11 @@
 // Tests that the saved network table has each change without waiting for the next rewrite.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
+import type { DefaultBridge } from "../../../../agent/network/bridge/default-bridge.ts";
+import { ClusterNetworks } from "../../../../agent/network/cluster-networks.ts";
 import { TableFile } from "../../../../agent/network/table/table-file.ts";
 import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
@@ -61,4 +63,28 @@ test("earlier releases cannot decode a table while it has an encrypted network",
   const [guarded, plain] = [await save(true), await save(false)];
   assert.throws(() => NetworkTableMessage.decode(guarded), /wire type/);
   assert.equal(NetworkTableMessage.decode(plain).changes.length, 1);
+});
+
+test("a daemon never restores a network as plain after it was encrypted, even if saving fails", async (t) => {
+  const dir = mkdtempSync(`${tmpdir()}/table-`);
+  t.after(() => rmSync(dir, { recursive: true }));
+  const { signal } = new AbortController();
+  const start = async () => {
+    const clock = { ...systemClock, after: () => () => undefined };
+    const node = new ClusterNetworks({ dir, bridge: {} as DefaultBridge, components: () => [], clock, logger });
+    await node.join({ nodeId: "n1", listenAddr: "", advertised: "127.0.0.1", dataPathAddr: "" }, signal);
+    return node;
+  };
+  const restoredAfter = async (encrypted: boolean) => {
+    const node = await start();
+    const changes = [{ item: { $case: "network", value: { id: "n", encrypted } } } as const];
+    await node.take(NetworkTableMessage.fromPartial({ complete: true, resultsIn: 1, changes }), signal);
+    await node.save();
+    return (await start()).networks.get("n")?.encrypted;
+  };
+  assert.deepEqual([await restoredAfter(false), await restoredAfter(true)], [false, true]);
+  assert.equal(await restoredAfter(false), false);
+  // Writes fail from now on, as on a full disk.
+  mkdirSync(`${dir}/table.tmp`);
+  assert.equal(await restoredAfter(true), undefined);
 });
