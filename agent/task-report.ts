@@ -32,7 +32,8 @@ export function* taskReport(
     yield { tasks: page, nodes: [], more: true };
     [page, bytes] = [[], 0];
   }
-  yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false };
+  const ingressEncrypted = table?.networks.values().some(({ encrypted, ingress }) => ingress && encrypted);
+  yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false, ingressEncrypted };
 }
 
 function described(task: NormalizedTask, table: KnownNetworks | undefined): Task {

@@ -43,8 +43,6 @@ export function checkDescription(description: NodeDescription | undefined): Node
     if (!TEXT.test(key) || key === "" || value.length > LABEL_LENGTH_MAX) throw wrong("label", key);
   if (description.resources !== undefined) checkResources(description.resources);
   if (description.dataPath !== undefined) checkDataPath(description.dataPath);
-  const ownAddr = description.tunnel?.ownAddrs.find((addr) => parseAddress(addr) === undefined);
-  if (ownAddr !== undefined) throw wrong("address", ownAddr);
   if (description.tunnel !== undefined) checkTunnel(description.tunnel);
   const drivers = description.volumeSupport?.drivers ?? [];
   const driver = drivers.find((name) => !TEXT.test(name));
@@ -76,7 +74,7 @@ function checkDataPath({ addr, mtu, subnets }: DataPath): void {
 function checkTunnel({ localAddr, nextPublicKey, ownAddrs, publicKey }: TunnelSupport): void {
   for (const key of [publicKey, nextPublicKey]) if (key !== "" && !isPublicKey(key)) throw wrong("WireGuard key", key);
   if (localAddr !== "" && !isHost(localAddr)) throw wrong("local address", localAddr);
-  const bad = ownAddrs.find((addr) => !TEXT.test(addr));
+  const bad = ownAddrs.find((addr) => parseAddress(addr) === undefined);
   if (bad !== undefined) throw wrong("own address", bad);
 }
 

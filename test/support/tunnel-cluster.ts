@@ -75,7 +75,7 @@ export class TunnelCluster {
     const caller = { kind: "node", nodeId, role: "worker", clusterId: "c1", addr: "10.0.0.5:4000" } as const;
     const context: CallContext = { caller, signal: this.#stop.signal };
     const { handlers, networkHandlers } = this.dispatcher;
-    const request = { description, sessionId: this.#sessionIds.get(nodeId) ?? "" };
+    const request = { description, sessionId: this.#sessionIds.get(nodeId) ?? "", reportsTasks: true };
     const session = handlers.session(request, context)[Symbol.asyncIterator]();
     const [first] = await Promise.all([session.next(), this.settle()]);
     assert.ok(first.done !== true);

@@ -69,7 +69,9 @@ export function networkEntry(network: Network, { cluster, path }: DataPath): Net
   const encrypted = isEncrypted(spec, cluster);
   const clear = spec !== undefined && isDirect(spec) ? path.bare : path.encapsulated;
   // Addresses inside the tunnel are IPv4.
-  const mtu = encrypted ? path.tunnel - vxlanOverhead("") : clear;
+  const fitting = encrypted ? path.tunnel - vxlanOverhead("") : clear;
+  // Below the minimum, the kernel deletes an interface's IPv6 addresses. At it, large VXLAN packets are fragmented.
+  const mtu = network.ipam.some(({ subnet }) => subnet.includes(":")) ? Math.max(MTU_MIN, fitting) : fitting;
   return {
     id: network.id,
     name: spec?.name ?? "",

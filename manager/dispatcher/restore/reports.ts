@@ -7,13 +7,12 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import type { SessionRequest, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
-import type { NodeEntry } from "../../../proto/gen/networks.ts";
+import type { SessionRequest, TaskReport, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
 import type { BatchWriter } from "../batch-writer.ts";
-import { restoreReportWrites, nodeReported } from "./report-writes.ts";
+import { keepEncrypting, nodeReported, restoreReportWrites } from "./report-writes.ts";
 import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
 import type { Session } from "../session.ts";
@@ -66,7 +65,7 @@ export class RestoreReports {
     report.isQuiet = false;
     for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
     for (const task of page?.tasks ?? []) add(report, task);
-    if (page?.more === false) await this.#complete(session, report, page.nodes);
+    if (page?.more === false) await this.#complete(session, report, page);
     return true;
   }
 
@@ -75,7 +74,7 @@ export class RestoreReports {
     const report = this.#reports.get(session);
     if (report === undefined || report.isExplicit) return periodMs;
     if (report.isQuiet) {
-      await this.#complete(session, report, []);
+      await this.#complete(session, report);
       return periodMs;
     }
     report.isQuiet = true;
@@ -97,11 +96,12 @@ export class RestoreReports {
   }
 
   /** A failure ends the agent's session, and the next session reports again. */
-  #complete(session: Session, report: Report, nodes: readonly NodeEntry[]): Promise<void> {
+  #complete(session: Session, report: Report, lastPage?: TaskReport): Promise<void> {
     const store = async (): Promise<void> => {
       const { nodeId } = session;
+      if (lastPage?.ingressEncrypted === true) await this.#writer.write([keepEncrypting]);
       await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
-      await this.#writer.write([nodeReported(nodeId, nodes)]);
+      await this.#writer.write([nodeReported(nodeId, lastPage?.nodes ?? [])]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };
     return (report.stored ??= store());

@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { taskReport } from "../../../../agent/task-report.ts";
 import { beginHold } from "../../../../manager/backup/restore-hold.ts";
 import { checkDescription } from "../../../../manager/dispatcher/check-description.ts";
+import { networkEntry, pathMtu } from "../../../../manager/dispatcher/network/entries.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { NetworkEntry } from "../../../../proto/gen/networks.ts";
-import { DataPath, type NodeDescription } from "../../../../proto/gen/objects.ts";
+import { DataPath, Network, type NodeDescription } from "../../../../proto/gen/objects.ts";
 import { addTask } from "../../../support/cluster-state.ts";
 import { LOCAL, make } from "../../../support/network-control.ts";
 import { type Agent, TunnelCluster } from "../../../support/tunnel-cluster.ts";
@@ -41,6 +43,20 @@ test("nodes have a tunnel only while a network is encrypted, and its MTU allows 
   await cluster.control.removeNetwork({ ref: id }, LOCAL);
   await cluster.settle();
   assert.equal(tunnelOf(a, "a"), undefined);
+});
+
+test("a narrow path does not take an IPv6 network below the MTU that IPv6 needs", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  await cluster.register({ ...withWireGuard("a"), dataPath: DataPath.create({ mtu: 1_300 }) });
+  const path = pathMtu(cluster.store.view().nodes.all());
+  const mtuOf = (subnets: readonly string[], options: Record<string, string>): number => {
+    const ipam = subnets.map((subnet) => ({ subnet }));
+    return networkEntry(Network.create({ spec: { driver: "overlay", options }, ipam }), { cluster: undefined, path })
+      .mtu;
+  };
+  const [v4, both] = [["10.1.0.0/24"], ["10.1.0.0/24", "fd00:1::/64"]];
+  assert.deepEqual([mtuOf(v4, {}), mtuOf(v4, ENCRYPTED.options)], [1_250, 1_190]);
+  assert.deepEqual([mtuOf(both, {}), mtuOf(both, ENCRYPTED.options)], [1_280, 1_280]);
 });
 
 test("the setting covers ingress, and a node has applied it once it acknowledges", async (t) => {
@@ -145,3 +161,21 @@ test("during a restore hold, a network that the backup lacks stays encrypted and
   );
   assert.ok(agents[0]?.table.nodes.get("b")?.tunnel);
 });
+
+for (const encrypted of [true, false])
+  test(`after a restore, the data path is ${encrypted ? "encrypted" : "plain"} as the nodes report it`, async (t) => {
+    const cluster = await TunnelCluster.open(t);
+    await cluster.register(withWireGuard("a"));
+    await beginHold(cluster.store, { nodeId: "m", advertiseAddr: "10.0.0.1:2377", random: seededRandom(1) });
+    const a = await cluster.register(withWireGuard("a"));
+    const networks = new Map([
+      ["i", NetworkEntry.create({ ingress: true, encrypted })],
+      ["own", NetworkEntry.create({ encrypted: true })],
+    ]);
+    const [report] = taskReport([], { networks, nodes: new Map(), services: new Map() });
+    assert.deepEqual(networksOf(a), {});
+    const request = { sessionId: a.sessionId, updates: [], report };
+    await Promise.all([cluster.dispatcher.handlers.updateTaskStatus(request, a.context), cluster.settle()]);
+    await cluster.settle();
+    assert.deepEqual(networksOf(a), { ingress: [encrypted, encrypted ? 1_390 : 1_450] });
+  });
