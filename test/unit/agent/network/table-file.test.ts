@@ -71,7 +71,13 @@ test("a daemon never restores a network as plain after it was encrypted, even if
   const { signal } = new AbortController();
   const start = async () => {
     const clock = { ...systemClock, after: () => () => undefined };
-    const node = new ClusterNetworks({ dir, bridge: {} as DefaultBridge, components: () => [], clock, logger });
+    const node = new ClusterNetworks({
+      dir,
+      bridge: {} as unknown as DefaultBridge,
+      components: () => [],
+      clock,
+      logger,
+    });
     await node.join({ nodeId: "n1", listenAddr: "", advertised: "127.0.0.1", dataPathAddr: "" }, signal);
     return node;
   };
