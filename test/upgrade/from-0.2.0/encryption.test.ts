@@ -20,6 +20,10 @@ function untilMatch(read: () => string | Promise<string>, pattern: RegExp): Prom
 }
 
 const why = (): Promise<string> => current("m1", "why", "web");
+const running = async (): Promise<string> =>
+  (await current("m1", "service", "ps", "--format", "{{.Node}} {{.CurrentState}}", "web"))
+    .match(/^\S+(?= Running)/gm)
+    ?.join() ?? "";
 const workerLog = (): string => readFileSync(labNodePaths(lab.lab.name, "w1").log, "utf8");
 
 test("an older worker takes no task or container of an encrypted network", async () => {
@@ -28,7 +32,7 @@ test("an older worker takes no task or container of an encrypted network", async
   const created = await lab.tsswarm("m1", "network create --attachable --opt encrypted secret".split(" "));
   assert.match(created.stderr, OLD);
   await current("m1", ..."service create -d --name web --mode global --network secret".split(" "), DEMO);
-  await lab.untilRunning("web", 1);
+  await untilMatch(running, /^m1$/);
   await untilMatch(why, /network secret is encrypted: the node runs 0\.2\.0/);
   await assert.rejects(earlier("w1", "run", "--rm", "--network", "secret", DEMO, "true"), OLD);
 });
@@ -38,7 +42,7 @@ test("it does once upgraded, and loses the task and its saved table when downgra
   await lab.untilRunning("web", 2);
   await mixed.takeBack("w1");
   await untilMatch(why, /network secret is encrypted: the node runs 0\.2\.0/);
-  await lab.untilRunning("web", 1);
+  await untilMatch(running, /^m1$/);
   assert.match(workerLog(), /network table.*wire type/);
 });
 
