@@ -104,6 +104,7 @@ export const PARTS: readonly Part[] = [
         "orchestrator/drain.test.ts": "many random drains",
         "placement/rebalance.test.ts": "many random rebalance plans",
         "membership/roles.test.ts": "simulates long leader changes",
+        "autolock/rewrap.test.ts": "simulates a crash at every disk call",
         "history/history-query.test.ts": "queries a week of history",
         "history/files.test.ts": "crashes and fills the disk under the history",
         "backup/backup-encryption.test.ts": "derives keys with scrypt, which is slow by design",

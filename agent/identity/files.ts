@@ -48,10 +48,11 @@ export interface KeyWrapper {
 
 export const PLAIN_KEYS: KeyWrapper = { wrap: (keyPem) => Promise.resolve(keyPem), unwrap: (stored) => stored };
 
-/** Reads the certificate alone, so it works while the key is locked. Undefined if the node is not in a cluster. */
-export async function readIdentityInfo(dir: string): Promise<IdentityInfo | undefined> {
+/** Reads everything but the key, so it works while that is locked. Undefined if the node is not in a cluster. */
+export async function readPublicIdentity(dir: string): Promise<Omit<StoredIdentity, "tls"> | undefined> {
   const [certPem, caPem] = await Promise.all([readText(join(dir, CERT)), readText(join(dir, CA))]);
-  return certPem === undefined || caPem === undefined ? undefined : parseIdentity({ certPem, caPem });
+  if (certPem === undefined || caPem === undefined) return undefined;
+  return { info: parseIdentity({ certPem, caPem }), managers: readManagers(await readText(join(dir, METADATA))) };
 }
 
 /** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */

@@ -25,10 +25,13 @@ export interface LogRewriteDeps {
 
 export async function rewrap(deps: RewrapDeps, unlockKey: string, signal: AbortSignal): Promise<void> {
   const { history, lock } = deps;
-  await lock.begin(unlockKey);
-  await history.rewrap();
-  await rewriteLog(deps, signal);
-  await lock.finish();
+  // Turning autolock on takes two rounds.
+  do {
+    await lock.begin(unlockKey);
+    await history.rewrap();
+    await rewriteLog(deps, signal);
+    await lock.finish();
+  } while (!lock.isAt(unlockKey));
 }
 
 /** Replaces the log and snapshots by a snapshot under a new key, so that nothing overwritten stays readable. */

@@ -118,6 +118,24 @@ test("a restarted manager serves its task while locked, and only the right key u
   await assertUndisturbed();
 });
 
+test("a locked manager is down, and only tasks with --on-disconnect=replace are replaced", async () => {
+  const onM3 = async (): Promise<string> => (await lab.tsswarm("m3", ["ps"])).stdout;
+  await lab.create("moved", "--replicas=4", "tsswarm/demo:1");
+  await lab.untilRunning("moved", 4);
+  assert.match(await onM3(), /moved\./);
+  assert.equal(await restart("m3"), "locked");
+  const { id } = await eventually(async () => {
+    const node = await lab.control.getNode({ ref: "m3" }, call());
+    return node.status?.state === NodeStatus_State.DOWN ? node : undefined;
+  });
+  await eventually(async () => (await lab.untilRunning("moved", 4)).every(({ nodeId }) => nodeId !== id) || undefined);
+  assert.match(await onM3(), /moved\./);
+  await unlock("m3", currentKey());
+  await eventually(async () => ((await onM3()).includes("moved.") ? undefined : true));
+  await lab.run("service", "rm", "moved");
+  await assertUndisturbed();
+});
+
 test("a manager that misses a rotation is named, unlocks with the previous key and catches up", async () => {
   const previous = currentKey();
   await lab.stop("m3");

@@ -29,7 +29,7 @@ export function addAutolockCommands(command: Command, context: Context): void {
       await checkDaemonSupports(context, AUTOLOCK);
       if (rotate) await rotateKey(context);
       if (rotate && !quiet) print(context, "Successfully rotated manager unlock key.\n");
-      const status = await readStatus(context);
+      const status = await (rotate ? readAfterChange(context) : readStatus(context));
       if (status.key !== "") print(context, quiet ? status.key : unlockKeyText(status.key));
       warnOfPending(context, rotate ? await untilApplied(context) : status);
       if (status.key === "") throw preconditionError("no unlock key is set");
@@ -50,7 +50,7 @@ export function unlockKeyText(key: string): string {
 
 /** Call it after `--autolock` was stored. The key is printed before the wait, so that a failure cannot lose it. */
 export async function reportAutolock(context: Context): Promise<void> {
-  const { key } = await readStatus(context);
+  const { key } = await readAfterChange(context);
   if (key !== "") print(context, unlockKeyText(key));
   warnOfPending(context, await untilApplied(context));
 }
@@ -81,6 +81,14 @@ async function rotateKey(context: Context): Promise<void> {
 
 async function readStatus(context: Context): Promise<GetUnlockKeyResponse> {
   return (await context.control()).getUnlockKey({}, { signal: context.signal });
+}
+
+/** The managers switch to a new key whether or not anyone has seen it. */
+function readAfterChange(context: Context): Promise<GetUnlockKeyResponse> {
+  return readStatus(context).catch((error: unknown) => {
+    warn(context, "WARNING: the change is stored. Run `tsswarm swarm unlock-key` before any manager restarts.");
+    throw error;
+  });
 }
 
 function untilApplied(context: Context): Promise<GetUnlockKeyResponse> {

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type IdentityOptions, NodeIdentity, readIdentityInfo } from "../../../agent/index.ts";
+import { type IdentityOptions, NodeIdentity, readPublicIdentity } from "../../../agent/index.ts";
 import { errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeAgent, type NodeAgentOptions } from "../node-agent.ts";
 import { currentAddresses } from "../own-addresses.ts";
@@ -28,16 +28,16 @@ export async function startIfLocked(
   const { lock, logger } = options;
   await lock.disk.load();
   if (!lock.disk.exists) return undefined;
-  const info = await readIdentityInfo(identity.dir).catch((error: unknown) => {
+  const stored = await readPublicIdentity(identity.dir).catch((error: unknown) => {
     throw preconditionError(`invalid node identity in ${identity.dir}: ${errorText(error)}`);
   });
-  if (info === undefined) {
+  if (stored === undefined) {
     // An init or join was interrupted. Manager state without an identity is reported elsewhere, and needs its lock.
     if (!existsSync(join(options.options.stateDir, "manager"))) await lock.release();
     return undefined;
   }
   if (!lock.disk.isLocked) return undefined;
-  if (info.role === "worker" && (await isReadable(identity))) {
+  if (stored.info.role === "worker" && (await isReadable(identity))) {
     // A demotion or promotion was interrupted. A worker's manager state is removed without being read.
     await lock.release();
     return undefined;
@@ -49,9 +49,11 @@ export async function startIfLocked(
   }
   const message = [lockedError().message, problem].filter((text) => text !== "").join(" Also, ");
   logger.warn(`this manager is locked; its containers keep running. ${message}`);
-  const { clusterId, nodeId } = info;
+  const { clusterId, nodeId } = stored.info;
   const addresses = await currentAddresses(identity.dir, options);
-  const nodeAgent = await NodeAgent.open(options, { nodeId, addresses, managers: [addresses.advertiseAddr] }, signal);
+  // A manager that crashed while joining knows no others than those it joined through.
+  const managers = [addresses.advertiseAddr, ...stored.managers];
+  const nodeAgent = await NodeAgent.open(options, { nodeId, addresses, managers }, signal);
   nodeAgent.start();
   return { nodeId, clusterId, addresses, nodeAgent, message };
 }

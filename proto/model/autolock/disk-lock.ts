@@ -1,5 +1,5 @@
 // A manager's lock file. It holds the disk keys, which encrypt the node's key and the key rings, and is itself
-// encrypted with the unlock key. To change that key, call `begin`, rewrite those files, and call `finish`.
+// encrypted with the unlock key. To change that key, call `begin`, rewrite those files, and call `finish`, until `isAt`.
 // Invariant: the lock file has the disk key of every stored file, so a crash leaves the old or the new key valid.
 
 import { assert } from "../../base/assert.ts";
@@ -105,13 +105,17 @@ export class DiskLock {
     this.#next = unlockKey;
   }
 
-  /** Switches to the new unlock key and drops the old disk keys. Every file must have been rewritten since `begin`. */
+  /**
+   * Switches to the new unlock key and drops the old disk keys. Every file must have been rewritten since `begin`. A disk
+   * key that was stored unencrypted may survive in freed blocks, so it gets a successor, which needs another round.
+   */
   async finish(): Promise<void> {
     const next = this.#next;
     assert(next !== undefined, "a change has begun");
     if (this.#current === undefined) return this.remove();
-    await this.#write(next, [this.#current]);
-    this.#set(next, [this.#current]);
+    const keys = this.#unlockKey === "" ? [this.#random.bytes(KEY_BYTES), this.#current] : [this.#current];
+    await this.#write(next, keys);
+    this.#set(next, keys);
   }
 
   /** Call it once no file needs a disk key. */

@@ -17,7 +17,7 @@ import { tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { RpcServer } from "../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
 import { serverCredentials } from "../../../../proto/rpc/tls.ts";
-import { removeIdentity } from "../../../../agent/identity/files.ts";
+import { readPublicIdentity, removeIdentity } from "../../../../agent/identity/files.ts";
 import { type Dial, type JoinOptions, joinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { type Issuer, NodeIdentity, renewalAt } from "../../../../agent/identity/identity.ts";
 import { Authority } from "../../../../manager/ca/authority.ts";
@@ -306,4 +306,13 @@ test("joining a gRPC server of another kind says that it may be a Docker Swarm m
       joinCluster({ ...joining(dir, server, token), remotes: [`127.0.0.1:${port}`] }, signal),
       refusedWith("FailedPrecondition", /is not a tsswarm manager, and may be a Docker Swarm manager/),
     );
+  }));
+
+test("the managers that a node joined through are known without its key", () =>
+  withDir(async (dir) => {
+    const managers = ["10.0.0.1:2377"];
+    const issuer = await localIssuer(new ManualClock(), HOUR_MS);
+    const { info } = await NodeIdentity.create(options(dir), { issuer, managers }, signal);
+    await rm(join(dir, "key.pem"));
+    assert.deepEqual(await readPublicIdentity(dir), { info, managers });
   }));

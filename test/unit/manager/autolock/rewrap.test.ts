@@ -7,6 +7,7 @@ import { rewrap } from "../../../../manager/autolock/rewrap.ts";
 import { RaftStorage } from "../../../../manager/replication/storage/raft-storage.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
+import { isEnvelope } from "../../../../proto/base/envelope.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -46,7 +47,18 @@ function fileOn(disk: SimDisk, path: string): LockFile {
 /** A manager's files, with a log whose entry N holds "entry N" and whose snapshots hold their index. */
 class Files {
   readonly disk: SimDisk = new SimDisk();
-  readonly lock: DiskLock = new DiskLock(fileOn(this.disk, LOCK), random);
+  /** Every version of the lock file, as freed blocks may hold them. */
+  readonly lockTexts: string[] = [];
+  readonly lock: DiskLock = new DiskLock(
+    {
+      ...fileOn(this.disk, LOCK),
+      write: (text) => {
+        this.lockTexts.push(text);
+        return fileOn(this.disk, LOCK).write(text);
+      },
+    },
+    random,
+  );
   /** The last entry that the log acknowledged. */
   #durable = 0;
   #storage: RaftStorage | undefined;
@@ -168,6 +180,12 @@ for (const [name, [from, to]] of Object.entries(CHANGES))
         );
         const readable = disk.paths.filter((path) => /noncePrefix|PRIVATE KEY/.test(disk.peek(path).toString()));
         assert.deepEqual(readable, to === "" ? [...RINGS, NODE_KEY].sort() : []);
+        for (const text of files.lockTexts.filter((each) => !isEnvelope(each))) {
+          const recovered = new DiskLock({ ...fileOn(disk, LOCK), read: () => Promise.resolve(text) }, random);
+          await recovered.load();
+          for (const path of [...RINGS, NODE_KEY])
+            assert.throws(() => recovered.unwrap(disk.peek(path).toString(), path), /encrypted by autolock/);
+        }
       }
       assert.deepEqual(seen, new Set([from, to]));
     });
