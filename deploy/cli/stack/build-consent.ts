@@ -6,8 +6,7 @@ import { type BuildJob, isRemoteContext } from "../../../proto/model/image/build
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { splitCommas } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
-import { BUILD_PRIVILEGES, type BuildPrivilege, objectionOf } from "./consent.ts";
-import type { DeployFlags } from "./deploy-options.ts";
+import { BUILD_PRIVILEGES, type BuildPrivilege, type ConsentOptions, objectionOf } from "./consent.ts";
 
 /** Any other network gives access to the host or to running containers. */
 const PLAIN_NETWORKS: readonly string[] = ["", "default", "bridge", "none"];
@@ -16,7 +15,7 @@ const PLAIN_NETWORKS: readonly string[] = ["", "default", "bridge", "none"];
 export function consentedBuilds(
   context: Context,
   builds: readonly ServiceBuild[],
-  flags: DeployFlags,
+  flags: ConsentOptions & { readonly plan?: boolean },
 ): readonly ServiceBuild[] {
   const { allow = [], plan = false } = flags;
   const object = objectionOf(context, flags);

@@ -7,7 +7,7 @@ import { type AddressInfo, type Server, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { ImagePeers, type NodeIdentity } from "../../../../agent/index.ts";
+import { ImagePeers, type NatTraversal, type NodeIdentity } from "../../../../agent/index.ts";
 import { openImageListener } from "../../../../deploy/daemon/image-listener.ts";
 import { jobNode } from "../../../support/volume-jobs.ts";
 import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
@@ -56,7 +56,9 @@ async function onTakenPort(t: TestContext, { isImagePortSet }: { readonly isImag
   const { port } = other.address() as AddressInfo;
   const clock = new ManualClock();
   const stateDir = mkdtempSync(join(tmpdir(), "image-listener-"));
+  const nat = { dial: () => undefined, serve: () => () => undefined } as unknown as NatTraversal;
   const close = await openImageListener({
+    nat,
     ...{ ...surroundings, clock, identity, peers, volumeJobs: jobNode().jobs, listenAddr: "127.0.0.1:2377" },
     options: { ...parseDaemonOptions(["--image-port", String(port), "--state-dir", stateDir]), isImagePortSet },
   });

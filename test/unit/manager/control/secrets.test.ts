@@ -63,6 +63,7 @@ const CONTENT = Buffer.from("secret-fileVersion-data");
 /** One request for each call, about the object whose id is its kind. */
 const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterControl[Call]>[0] } = {
   getCluster: {},
+  getUnlockKey: {},
   getRestore: {},
   applyRestore: {},
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
@@ -225,7 +226,11 @@ for (const caller of [OPERATOR, WORKER]) {
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)
-      for (const mark of hidden) assert.ok(!text.includes(mark.text), `${name} does not say ${mark.path}`);
+      for (const mark of hidden) {
+        // The access table admits only admins to this call.
+        const isAskedFor = name === "getUnlockKey" && mark.path === "autolock.key";
+        assert.equal(text.includes(mark.text), isAskedFor, `whether ${name} says ${mark.path}`);
+      }
     for (const mark of KIND_NAMES.flatMap(marks))
       if (!isHidden(mark)) assert.ok(watched.includes(mark.text), `${mark.path} is for operators`);
   });
