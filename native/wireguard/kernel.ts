@@ -9,18 +9,26 @@ import { FAMILY_NAME, deviceOf, getDevice, setDevice } from "./netlink.ts";
 import type { Wireguard, WireguardLink } from "./types.ts";
 
 /** Returns undefined if the kernel has no WireGuard. */
-export async function kernelWireguard(worker: NetworkWorker, link: WireguardLink): Promise<Wireguard | undefined> {
+export async function kernelWireguard(
+  worker: Pick<NetworkWorker, "run">,
+  link: WireguardLink,
+): Promise<Wireguard | undefined> {
   const { name, path } = link;
-  const family = await findFamily(worker);
-  if (family === undefined) return undefined;
+  const first = await findFamily(worker);
+  if (first === undefined) return undefined;
+  let family = first;
   return {
     implementation: "kernel",
     kind: "wireguard",
     create: async (mtu) => {
+      // Older kernels reject a name that the host has, as wg0 often is. A pattern is resolved in the target namespace.
+      const pattern = name.replace(/0$/, "%d");
       await worker.run([
-        { protocol: "route", into: path, messages: [makeWireguard({ name, mtu })] },
+        { protocol: "route", into: path, messages: [makeWireguard({ name: pattern, mtu })] },
         { protocol: "route", path, messages: [setUpByName(name)] },
       ]);
+      // Unloading the module deletes its devices, and it gets another ID when it is loaded again.
+      family = (await findFamily(worker)) ?? family;
     },
     configure: async (change) => {
       await worker.run([{ protocol: "generic", path, messages: setDevice({ family, name }, change) }]);
@@ -32,7 +40,7 @@ export async function kernelWireguard(worker: NetworkWorker, link: WireguardLink
   };
 }
 
-async function findFamily(worker: NetworkWorker): Promise<number | undefined> {
+async function findFamily(worker: Pick<NetworkWorker, "run">): Promise<number | undefined> {
   try {
     const [reply = []] = await worker.run([{ protocol: "generic", messages: [lookUpFamily(FAMILY_NAME)] }]);
     return familyOf(reply);

@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Attribute, type ReceivedMessage, encodeAttributes } from "../../../../native/network/netlink-bytes.ts";
+import type { NetworkJob } from "../../../../native/network/network.ts";
+import { kernelWireguard } from "../../../../native/wireguard/kernel.ts";
 import { generateWireguardKey, isWireguardKey, wireguardPublicKey } from "../../../../native/wireguard/keys.ts";
 import { deviceOf, getDevice, setDevice } from "../../../../native/wireguard/netlink.ts";
 import { checkReply, setRequest, stateOf } from "../../../../native/wireguard/uapi.ts";
@@ -105,4 +107,22 @@ test("wireguard-go's replies are parsed, and errors never quote them", () => {
   assert.deepEqual(stateOf(`${peer}errno=0\n\n`), { ...state, publicKey: "", port: 0 });
   assert.throws(() => checkReply("errno=-98\n\n"), { details: { errno: "EADDRINUSE" } });
   assert.throws(() => checkReply(`private_key=${PRIVATE}\n`), { message: "wireguard-go sent an incomplete reply" });
+});
+
+test("a kernel device is created by a name that the host cannot have, and follows a reloaded module", async () => {
+  const sent: NetworkJob[] = [];
+  let family = "1e00";
+  const run = (jobs: readonly NetworkJob[]): Promise<ReceivedMessage[][]> => {
+    sent.push(...jobs);
+    return Promise.resolve([[{ ...received([[1, bytes(family)]]), type: 0x10 }]]);
+  };
+  const wireguard = await kernelWireguard({ run }, { name: "wg0", path: "/tunnel" });
+  family = "1f00";
+  await wireguard?.create(1_440, AbortSignal.timeout(1_000));
+  assert.deepEqual(
+    encodeAttributes(sent.find(({ into }) => into === "/tunnel")?.messages[0]?.attributes ?? []),
+    bytes("09000300 77672564 00000000  08000400 a0050000  14001280 0d000100 77697265 67756172 64000000"),
+  );
+  await wireguard?.configure({ port: 7_947 }, AbortSignal.timeout(1_000));
+  assert.equal(sent.at(-1)?.messages[0]?.type, 0x1f);
 });
