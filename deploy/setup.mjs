@@ -61,6 +61,7 @@ const PACKAGES = {
     "e2fsprogs",
     "kmod",
     "openssh-client",
+    "tcpdump",
     ...POSTGRES_LIBRARIES,
   ],
   bench: [
@@ -69,6 +70,7 @@ const PACKAGES = {
     "etcd-server",
     "iperf3",
     "nginx-light",
+    "wireguard-tools",
     "wrk",
     "openssh-client",
     ...BROWSER,

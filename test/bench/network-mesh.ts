@@ -2,22 +2,7 @@
 // host, and with a mesh that uses source NAT, which needs no return-path handling but hides the client's address. Uses
 // wrk and nginx with one worker each, in interleaved rounds. The ratio is the median of the per-round ratios.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { fileURLToPath } from "node:url";
 import type { Bench } from "./main.ts";
-import type { BenchRow } from "./support/row.ts";
+import { inOwnNamespaces } from "./support/own-namespaces.ts";
 
-const PROGRAM = fileURLToPath(new URL("./support/mesh-rounds.ts", import.meta.url));
-
-export const bench: Bench = async (signal) => {
-  const child = spawn("unshare", ["-n", "-m", process.execPath, PROGRAM], {
-    stdio: ["ignore", "pipe", "inherit"],
-    signal,
-  });
-  let said = "";
-  child.stdout.on("data", (data: Buffer) => (said += data.toString()));
-  const [code] = (await once(child, "close")) as [number | null];
-  if (code !== 0) throw new Error(`the rounds of the mesh ended with ${code ?? "a signal"}: ${said}`);
-  return JSON.parse(said) as readonly BenchRow[];
-};
+export const bench: Bench = (signal) => inOwnNamespaces("mesh-rounds.ts", signal);

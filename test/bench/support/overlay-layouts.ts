@@ -15,7 +15,7 @@ export interface Pair {
   readonly address: string;
 }
 
-const NO_FIREWALL = "echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables 2> /dev/null || :";
+export const NO_FIREWALL = "echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables 2> /dev/null || :";
 /** The Ethernet MTU minus the VXLAN overhead. */
 const WRAPPED_MTU = 1_450;
 const DOCKER_VNI = 4_097;
@@ -99,7 +99,7 @@ export function receiveOn(
   );
 }
 
-function pairOf([client, server]: readonly MeshPeer[], address: string): Pair {
+export function pairOf([client, server]: readonly MeshPeer[], address: string): Pair {
   if (client === undefined || server === undefined) throw new Error("a pair is two containers");
   return { client, server, address };
 }

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { TunnelEntry, type TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import { inside, sh } from "./mesh-lab.ts";
 import type { MeshRows } from "./mesh-node.ts";
 import { MeshPeer } from "./mesh-peer.ts";
@@ -32,6 +33,9 @@ export const DIRECT: NetworkEntry = {
   options: { "tsswarm.datapath": "direct" },
 };
 
+export const TUNNEL_MTU = 1_440;
+export const ENCRYPTED: NetworkEntry = { ...APP, mtu: 1_390, encrypted: true };
+
 const VIRTUAL_NUMBER = 2;
 /** The virtual IPs of the service "web". */
 export const VIRTUAL = { v4: "10.60.0.2", v6: "fd00:60::2" } as const;
@@ -50,6 +54,8 @@ interface LabNode {
   readonly dir: string;
   readonly host: MeshPeer;
   part: Remote;
+  /** Only if a network is encrypted. */
+  support?: TunnelSupport | undefined;
 }
 
 export class OverlayLab {
@@ -79,18 +85,26 @@ export class OverlayLab {
           ip link set node${number} master lan; ip link set node${number} up`);
       inside(host, `ip link set lo up; ip addr add ${addr}/24 dev eth0; ip link set eth0 up`);
       const part = await Remote.start({ program: NODE_PROGRAM, netnsOf: host.pid });
-      lab.#nodes.push({ id: `n${number}`, addr, dir: join(dir, `${number}`), host, part });
+      lab.#nodes.push({ id: `n${number}`, addr, dir: join(dir, `${number}`, "netns"), host, part });
     }
     for (const index of [0, 1]) await lab.#begin(index);
     return lab;
   }
 
   get rows(): MeshRows {
-    const nodes = this.#nodes.map(({ id, addr }): NodeEntry => ({
+    const nodes = this.#nodes.map(({ id, addr, support }, index): NodeEntry => ({
       ...NodeEntry.create(),
       id,
       dataPathAddr: addr,
       dataPathPort: 4_789,
+      tunnel:
+        support &&
+        TunnelEntry.fromPartial({
+          address: `10.0.0.${index + 1}`,
+          port: 51_820,
+          mtu: TUNNEL_MTU,
+          publicKey: support.publicKey,
+        }),
     }));
     const web: ServiceEntry = {
       ...ServiceEntry.create(),
@@ -196,7 +210,9 @@ export class OverlayLab {
   }
 
   async stop(): Promise<void> {
-    for (const [index, { part, host }] of this.#nodes.entries()) {
+    for (const [index, { part, host, support }] of this.#nodes.entries()) {
+      // wireguard-go would outlive the node.
+      if (support !== undefined) await part.ask("stop", { remove: true });
       await part.stop();
       sh(`umount -l ${this.pin(index)} 2> /dev/null || :`);
       await host.stop();
@@ -204,8 +220,9 @@ export class OverlayLab {
   }
 
   async #begin(index: number): Promise<void> {
-    const { id, addr, dir, part } = this.node(index);
-    await part.ask("start", { dir, nodeId: id, addr, rows: this.rows });
+    const node = this.node(index);
+    const { id, addr, dir, part } = node;
+    node.support = (await part.ask("start", { dir, nodeId: id, addr, rows: this.rows })) as TunnelSupport | undefined;
   }
 }
 

@@ -1,10 +1,13 @@
 // Runs one node's overlay networks and virtual IPs as a test process in the node's network namespace, driven by the
 // test in place of a daemon.
 
+import { dirname } from "node:path";
 import { NetworkWorker } from "../../../native/index.ts";
 import { DirectNetworks, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
 import type { NetworkComponent, NetworkTable, TableChanges } from "../../../agent/network/component.ts";
 import { HostForwarding } from "../../../agent/network/host/forwarding.ts";
+import { WireguardTunnel } from "../../../agent/network/tunnel/tunnel.ts";
+import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import type { MeshAttach, MeshNodeStart, MeshRows } from "./mesh-node.ts";
 import { answerCalls } from "./remote.ts";
@@ -27,10 +30,15 @@ function tableOf(rows: MeshRows): NetworkTable {
 }
 
 answerCalls({
+  /** Returns what the node would report about its tunnel, if a network is encrypted. */
   async start({ dir, nodeId, addr, rows }: MeshNodeStart) {
     await new HostForwarding({ worker, dir, logger: silentLogger, bridges: () => [] }).ensure();
     const dataPath = { addr, port: 4_789, mtu: 1_500 };
+    const tunnel = rows.networks.some(({ encrypted }) => encrypted)
+      ? new WireguardTunnel({ worker, runDir: dirname(dir), clock: systemClock, logger: silentLogger })
+      : undefined;
     parts = [
+      ...(tunnel === undefined ? [] : [tunnel.component(nodeId)]),
       // One of the two nodes acts as if its kernel could neither create macvlan devices nor pass packets to user space.
       new Overlay({ worker, dir, nodeId, dataPath, ...(nodeId === "n2" ? { hasMacvlan: false } : {}) }),
       new DirectNetworks({ worker, nodeId, dataPath }),
@@ -38,6 +46,7 @@ answerCalls({
       new VirtualAddresses({ worker, nodeId, ...(nodeId === "n2" ? { hasQueue: false } : {}) }),
     ];
     for (const part of parts) await part.start(tableOf(rows), bound());
+    return tunnel?.support({ advertised: addr, dataPathAddr: addr });
   },
   async apply(rows: MeshRows) {
     for (const part of parts) await part.apply(tableOf(rows), NONE, bound());
@@ -62,6 +71,6 @@ answerCalls({
     return found;
   },
   async stop({ remove }: { readonly remove: boolean }) {
-    for (const part of parts) await part.stop({ remove }, bound());
+    for (const part of parts.toReversed()) await part.stop({ remove }, bound());
   },
 });

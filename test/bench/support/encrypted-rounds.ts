@@ -1,0 +1,43 @@
+// Runs the encrypted network benchmark's rounds in a private network namespace, on the overlay benchmark's two nodes.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ENCRYPTED, OverlayLab } from "../../container/support/overlay-lab.ts";
+import { overlayPair, receiveOn } from "./overlay-layouts.ts";
+import type { BenchRow } from "./row.ts";
+import { stopIperf, throughputRounds, throughputRow } from "./throughput.ts";
+import { WireguardLayout } from "./wireguard-layout.ts";
+
+const dir = mkdtempSync(join(tmpdir(), "tsswarm-encrypted-bench-"));
+
+async function run(): Promise<readonly BenchRow[]> {
+  const lab = await OverlayLab.start(dir, ENCRYPTED);
+  const layout = new WireguardLayout(lab);
+  try {
+    for (const index of [0, 1]) receiveOn(lab.node(index).host, { device: "eth0", cpu: index });
+    const encrypted = await overlayPair(lab, ENCRYPTED);
+    const samples = await throughputRounds({ encrypted, byHand: await layout.pairLike(encrypted) });
+    const peerName = `vxlan, wireguard (${layout.implementation})`;
+    return [
+      throughputRow(samples, {
+        what: "encrypted tcp to hand-made layout",
+        ours: "encrypted",
+        peer: "byHand",
+        peerName,
+      }),
+    ];
+  } finally {
+    stopIperf();
+    await layout.stop();
+    await lab.clear();
+    await lab.stop();
+  }
+}
+
+try {
+  process.stdout.write(JSON.stringify(await run()));
+} finally {
+  rmSync(dir, { recursive: true, force: true });
+}
+process.exit(0);

@@ -1,0 +1,19 @@
+// Runs a benchmark's program in new network and mount namespaces. The program prints its rows as JSON.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import type { BenchRow } from "./row.ts";
+
+/** `program` is a file in this directory. */
+export async function inOwnNamespaces(program: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
+  const child = spawn("unshare", ["-n", "-m", process.execPath, join(import.meta.dirname, program)], {
+    stdio: ["ignore", "pipe", "inherit"],
+    signal,
+  });
+  let output = "";
+  child.stdout.on("data", (data: Buffer) => (output += data.toString()));
+  const [code] = (await once(child, "close")) as [number | null];
+  if (code !== 0) throw new Error(`${program} ended with ${code ?? "a signal"}: ${output}`);
+  return JSON.parse(output) as readonly BenchRow[];
+}
