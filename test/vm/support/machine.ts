@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type Server, createServer } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
@@ -136,13 +136,13 @@ export class Machine {
   }
 
   /** Runs the CLI on the host against this VM's daemon. It must succeed. Returns its output. */
-  async tsswarm(...words: readonly string[]): Promise<string> {
-    const ran = await runProgram([COMMAND, ...words], {
-      env: { TSSWARM_HOST: `unix://${this.#socket}` },
-      timeoutMs: PATIENCE_MS,
-    });
-    if (ran.code !== 0) throw new Error(`${this.name}: tsswarm ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
-    return ran.stdout;
+  tsswarm(...words: readonly string[]): Promise<string> {
+    return this.#onHost([COMMAND, ...words]);
+  }
+
+  /** The same for a bash script that calls `tsswarm`. */
+  tsswarmScript(script: string): Promise<string> {
+    return this.#onHost(["bash", "-c", `PATH=${dirname(COMMAND)}:$PATH; ${script}`]);
   }
 
   /** The tail of the console output. */
@@ -153,6 +153,12 @@ export class Machine {
   async close(): Promise<void> {
     this.#proxy.close();
     await this.powerOff();
+  }
+
+  async #onHost(words: readonly string[]): Promise<string> {
+    const ran = await runProgram(words, { env: { TSSWARM_HOST: `unix://${this.#socket}` }, timeoutMs: PATIENCE_MS });
+    if (ran.code !== 0) throw new Error(`${this.name}: ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
+    return ran.stdout;
   }
 
   #qemuWords(options: MachineOptions): readonly string[] {

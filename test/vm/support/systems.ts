@@ -21,6 +21,11 @@ export const RECIPES = {
     architecture: "amd64",
     packages: ["linux-image-cloud-amd64", "openssh-server", "sudo"],
   },
+  "debian-12-security": {
+    suite: "bookworm",
+    architecture: "amd64",
+    packages: ["linux-image-cloud-amd64", "curl", "wireguard-go"],
+  },
   "debian-13": {
     suite: "trixie",
     architecture: "amd64",
