@@ -102,6 +102,8 @@ export interface AgentOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** For the node's description. */
+  readonly rejoinHash?: string | undefined;
   /** Called whenever a manager sends this node's object (role, availability). */
   readonly onNode?: (node: NormalizedNode, trust: NodeTrust | undefined) => void;
 }
@@ -357,7 +359,7 @@ export class Agent {
           {
             client: link.client,
             sessionId,
-            describe: () => executor.describe(),
+            describe: async () => ({ ...(await executor.describe()), rejoinHash: this.#options.rejoinHash }),
             isDiskNearlyFull: executor.isDiskNearlyFull,
             worker: this.#worker,
             reporter: this.#reporter,

@@ -15,6 +15,7 @@ export { type KeyWrapper, readPublicIdentity } from "./identity/files.ts";
 export { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity/identity.ts";
 export { JoinKey } from "./identity/join-key.ts";
 export { certificateReporter, joinCluster, rejoinCluster, renewingIssuer } from "./identity/join.ts";
+export { readRejoinSecret, rejoinHash } from "./identity/rejoin-secret.ts";
 export { TrustFollower } from "./identity/trust.ts";
 export type * from "./image/content.ts";
 export type * from "./image/store/api.ts";

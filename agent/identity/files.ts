@@ -16,9 +16,10 @@ const NEXT_KEY = "key.next.pem";
 const CERT = "cert.pem";
 const CA = "ca.pem";
 const METADATA = "node.json";
+export const REJOIN_SECRET = "rejoin-secret";
 const MANAGERS_MAX = 64;
 /** A temporary file left by a crash may have a different mode. */
-const PRIVATE = { sync: true, exclusive: true } as const;
+export const PRIVATE = { sync: true, exclusive: true } as const;
 
 /** The node's identity according to its certificate. */
 export interface IdentityInfo {
@@ -100,7 +101,7 @@ export function writeRoots(dir: string, caPem: string): Promise<void> {
 
 /** Removes the certificate first, because the other files are ignored without it. */
 export async function removeIdentity(dir: string): Promise<void> {
-  for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA]) await rm(join(dir, name), { force: true });
+  for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA, REJOIN_SECRET]) await rm(join(dir, name), { force: true });
 }
 
 /** Throws if the certificate is not a node certificate signed by one of these roots. */
@@ -165,7 +166,7 @@ function splitOnce(line: string): readonly [string, string] {
   return [line.slice(0, at), line.slice(at + 1)];
 }
 
-async function readText(path: string): Promise<string | undefined> {
+export async function readText(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, "utf8");
   } catch (error) {

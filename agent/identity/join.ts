@@ -64,10 +64,14 @@ export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<
 }
 
 /** Gets a certificate under the node's ID from its cluster, which was restored with another root CA. */
-export function rejoinCluster(identity: NodeIdentity, options: TokenOptions, signal: AbortSignal): Promise<void> {
+export function rejoinCluster(
+  identity: NodeIdentity,
+  options: TokenOptions & { readonly secret: string },
+  signal: AbortSignal,
+): Promise<void> {
   const { clusterId, nodeId } = identity.info;
   const issuer = tokenIssuer(options, (client, request, call) =>
-    client.rejoinNode({ ...request, clusterId, nodeId }, call),
+    client.rejoinNode({ ...request, clusterId, nodeId, secret: options.secret }, call),
   );
   return identity.changeRoots(issuer, signal);
 }

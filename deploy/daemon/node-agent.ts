@@ -10,6 +10,7 @@ import {
   MinuteFile,
   NodeStats,
   receiveImage,
+  rejoinHash,
 } from "../../agent/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
@@ -55,7 +56,7 @@ export class NodeAgent {
   #link: ClusterLink | undefined;
   #isStarted = false;
 
-  private constructor(options: NodeAgentOptions, { managers, nodeId }: Member) {
+  private constructor(options: NodeAgentOptions, { managers, nodeId }: Member, hash: string | undefined) {
     const { api, clock, components, logger, random } = options;
     this.#options = options;
     const dir = join(options.options.stateDir, "agent");
@@ -72,6 +73,7 @@ export class NodeAgent {
     this.agent = new Agent({
       dir,
       managers,
+      rejoinHash: hash,
       mayDial: this.#connected.promise,
       dial: (address) => {
         if (this.#link === undefined) throw new SwarmError("Unavailable", "this node is locked");
@@ -114,7 +116,11 @@ export class NodeAgent {
     const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
     const self = { nodeId: member.nodeId, advertised: host, dataPathAddr, listenAddr, hostAddrs };
     await clusterNetworks.join(self, signal);
-    return new NodeAgent(options, member);
+    return new NodeAgent(
+      options,
+      member,
+      await rejoinHash({ ...options, dir: join(options.options.stateDir, "node") }),
+    );
   }
 
   /** Adopts and runs the known tasks. Later calls do nothing. */

@@ -355,7 +355,7 @@ export class SwarmNode {
   async #rejoin(membership: Membership, request: SwarmJoinRequest, signal: AbortSignal): Promise<SwarmJoinResponse> {
     const { agent, identity } = membership;
     const { remoteAddrs } = request;
-    await recertify(membership, request, signal);
+    await recertify({ identity, nodeDir: this.#nodeDir }, request, signal);
     await agent.learn(remoteAddrs.map((addr) => managerAddr(addr)));
     await this.#untilSession(membership, signal);
     const { nodeId, role } = identity.info;

@@ -95,7 +95,12 @@ export function rejoining(view: ReadTx, request: RejoinNodeRequest, nowMs: numbe
   const node = view.nodes.get(request.nodeId);
   if (node === undefined) throw refused("the node was removed, or joined after the restored backup was made");
   if (node.mayRejoin !== true) throw refused("only a node that has not connected since a restore can rejoin");
-  if (node.role !== NodeRole.WORKER) throw refused("the node was promoted after the restore; demote it first");
+  // A backup from before keys were recorded has no hash.
+  const { rejoinHash } = node.description;
+  if (rejoinHash !== undefined && rejoinHash !== sha256Hex(request.secret))
+    throw refused("its rejoin secret is not the one that the backup knows");
+  if (node.role !== NodeRole.WORKER || node.spec.role !== NodeRole.WORKER)
+    throw refused("the node was promoted after the restore; demote it first");
   return node;
 }
 

@@ -22,7 +22,7 @@ export const CA_ROTATION: Feature = {
 export const NODE_KEYS: Feature = {
   level: 3,
   what: "a record of a node's keys",
-  fields: ["Node.certificate?", "Node.heldRootDigest?"],
+  fields: ["Node.certificate?", "Node.heldRootDigest?", "Node.description.rejoinHash?"],
   otherwise: "leave out",
 };
 

@@ -1,12 +1,12 @@
 // Restores a backup from before a rotation of the root CA. The worker rejoins under its ID, and keeps its task and volume.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { running, startWithout } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { storedRoots } from "./support/rotation.ts";
+import { identityDir, storedRoots } from "./support/rotation.ts";
 
 const lab = await openTestLab({ name: "carest", workers: 1 });
 
@@ -31,7 +31,12 @@ test("a node with a certificate from a later root rejoins with a token, and its 
     { stepMs: 1_000 },
   );
   const token = (await lab.run("swarm", "join-token", "-q", "worker")).trim();
-  const joined = await lab.tsswarm("w1", ["swarm", "join", "--token", token, lab.address("m1")]);
+  const join = ["swarm", "join", "--token", token, lab.address("m1")];
+  const secret = `${identityDir(lab, "w1")}/rejoin-secret`;
+  renameSync(secret, `${secret}.away`);
+  assert.match((await lab.tsswarm("w1", join)).stderr, /rejoin secret/);
+  renameSync(`${secret}.away`, secret);
+  const joined = await lab.tsswarm("w1", join);
   assert.equal(joined.code, 0, joined.stderr);
   assert.equal(storedRoots(lab, "w1"), root);
   assert.equal(readFileSync(rows(task), "utf8"), "kept");

@@ -8,6 +8,7 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { Traffic, untilUpdated } from "../cluster/support/traffic.ts";
+import { DOCKER_CLI } from "../docker/support/dockerd.ts";
 import { callsWith, identityDir, storedRoots, taskStates } from "./support/rotation.ts";
 
 const NODES = ["m1", "m2", "m3", "w1", "w2"];
@@ -24,13 +25,23 @@ async function assertUndisturbed(): Promise<void> {
   assert.deepEqual(await taskStates(lab, "web"), tasks);
 }
 
-/** Saves the context that the command prints, and returns a function that lists nodes with it. */
-async function asUser(name: string, ...command: readonly string[]): Promise<() => Promise<number | null>> {
+/** Saves the context that the command prints, and returns a function that tells which clients can list nodes with it. */
+async function asUser(name: string, ...command: readonly string[]): Promise<() => Promise<readonly string[]>> {
   const env = { TSSWARM_CONFIG_DIR: `${lab.scratch}/${name}` };
+  const docker = [DOCKER_CLI, "--config", `${lab.scratch}/${name}-docker`];
+  const archive = `${lab.scratch}/${name}.dockercontext`;
   writeFileSync(`${lab.scratch}/context`, await lab.run(...command));
   const imported = await lab.tsswarm("w1", ["context", "import", name, `${lab.scratch}/context`], { env });
   assert.equal(imported.code, 0, imported.stderr);
-  return async () => (await lab.tsswarm("w1", ["--context", name, "node", "ls"], { env })).code;
+  const exported = await lab.tsswarm("w1", ["context", "export", "--docker", name, archive], { env });
+  assert.equal(exported.code, 0, exported.stderr);
+  const taken = await lab.on("w1", [...docker, "context", "import", name, archive]);
+  assert.equal(taken.code, 0, taken.stderr);
+  const list = ["--context", name, "node", "ls"];
+  return async () => [
+    ...((await lab.tsswarm("w1", list, { env })).code === 0 ? ["tsswarm"] : []),
+    ...((await lab.on("w1", [...docker, ...list])).code === 0 ? ["docker"] : []),
+  ];
 }
 
 const asAlice = await asUser("first", "user", "create", "--role", "admin", "alice");
@@ -52,7 +63,7 @@ test("a rotation through a follower replaces the root and the tokens on every no
   for (const node of NODES) assert.equal(storedRoots(lab, node), rotated, node);
   assert.notEqual(await lab.run("swarm", "join-token", "-q", "worker"), token);
   assert.deepEqual(new Set(Object.values(await callsWith(lab, old))), new Set(["Unauthenticated"]));
-  assert.equal(await asAlice(), 0);
+  assert.deepEqual(await asAlice(), ["tsswarm", "docker"]);
   await lab.run("swarm", "join-token", "--rotate", "manager");
   await lab.run("swarm", "unlock-key", "--rotate");
   await lab.run("swarm", "update", "--autolock=false");
@@ -67,8 +78,8 @@ test("a rotation through a follower replaces the root and the tokens on every no
 
 test("replacing the user CA ends a user's access until the user gets a new credential", async () => {
   assert.match(await lab.run("swarm", "ca", "--rotate-user-ca"), /tsswarm user rotate alice/);
-  assert.notEqual(await asAlice(), 0);
-  assert.equal(await (await asUser("second", "user", "rotate", "alice"))(), 0);
+  assert.deepEqual(await asAlice(), []);
+  assert.deepEqual(await (await asUser("second", "user", "rotate", "alice"))(), ["tsswarm", "docker"]);
 });
 
 test("a rotation to a supplied RSA root waits for a stopped node, and survives a demotion and a new leader", async () => {

@@ -37,7 +37,16 @@ export const tunnelSupport: Mask<TunnelSupport> = maskOf<TunnelSupport>()(
 );
 
 export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.NodeDescription>()(
-  ["hostname", "engineVersion", "engineLabels", "kernelVersion", "diskNearlyFull", "shuttingDown", "userNamespaces"],
+  [
+    "hostname",
+    "engineVersion",
+    "engineLabels",
+    "kernelVersion",
+    "diskNearlyFull",
+    "shuttingDown",
+    "userNamespaces",
+    "rejoinHash",
+  ],
   {
     platform,
     resources,

@@ -8,6 +8,7 @@ import { Manager } from "../../../../manager/manager.ts";
 import { storageOptions } from "../../../../manager/membership/member-storage.ts";
 import { RaftStorage } from "../../../../manager/replication/storage/raft-storage.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
+import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
@@ -49,7 +50,7 @@ async function backUp(group: ManagerGroup): Promise<() => Promise<void>> {
 }
 
 async function register(group: ManagerGroup, nodes: RotatingGroup, node: Held, engineVersion: string): Promise<void> {
-  const description = NodeDescription.create({ hostname: "w1", engineVersion });
+  const description = NodeDescription.create({ hostname: "w1", engineVersion, rejoinHash: sha256Hex("secret") });
   const dispatcher = group.dispatcher(group.leading ?? assert.fail());
   const session = dispatcher.session({ description, sessionId: "" }, nodes.as(node))[Symbol.asyncIterator]();
   await group.settle(session.next());
@@ -189,12 +190,19 @@ for (const phase of PHASES)
     assert.deepEqual([after.rotation, after.caDigest], [undefined, rotation?.caDigest]);
   });
 
-test("a token gets a node its own ID only between a restore and its next connection", async (t) => {
+test("a token and its secret get a node its own ID only between a restore and its next connection", async (t) => {
   const { group, nodes, worker } = await open(t);
   const { csrPem } = await newKeyAndRequest();
   const { joinTokenWorker: token } = await nodes.rootCa();
-  const request = { csrPem: Buffer.from(csrPem), token, nodeId: worker.nodeId, clusterId: group.clusterId };
-  const rejoin = (changed = {}): Promise<{ readonly nodeId: string }> =>
+  const request = {
+    csrPem: Buffer.from(csrPem),
+    token,
+    nodeId: worker.nodeId,
+    clusterId: group.clusterId,
+    secret: "secret",
+  };
+  await register(group, nodes, worker, "0.3.0");
+  const rejoin = (changed = {}): Promise<{ readonly nodeId: string; readonly role: NodeRole }> =>
     group.settle(nodes.ca.rejoinNode({ ...request, ...changed }, ANONYMOUS));
   await assert.rejects(rejoin(), /only a node that has not connected since a restore/);
   await (
@@ -203,6 +211,13 @@ test("a token gets a node its own ID only between a restore and its next connect
   await assert.rejects(rejoin({ token: `${token}x` }), /invalid join token/);
   await assert.rejects(rejoin({ clusterId: "other" }), /for another cluster/);
   await assert.rejects(rejoin({ nodeId: "other" }), /joined after the restored backup/);
+  for (const secret of ["", "other", sha256Hex("secret")]) await assert.rejects(rejoin({ secret }), /rejoin secret/);
+  await group.setRole(group.leader(), { ...worker, role: NodeRole.MANAGER });
+  await assert.rejects(rejoin(), /demote it first/);
+  await group.setRole(group.leader(), { ...worker, role: NodeRole.WORKER });
+  await group.clock.advance(1_000);
+  // The backup has no hash for the lost manager, which never registered.
+  assert.equal((await rejoin({ nodeId: group.machine("m1").nodeId, secret: "" })).role, NodeRole.WORKER);
   for (const _ of ["lost", "received"]) assert.equal((await rejoin()).nodeId, worker.nodeId);
   await register(group, nodes, worker, "0.3.0");
   await assert.rejects(rejoin(), /only a node that has not connected since a restore/);
