@@ -169,6 +169,8 @@ export class Machine {
       `ip=${this.address}::${wire.address}:255.255.255.0:${this.name}:eth0:none`,
       // An emulated CPU has no reliable timer to check others against, and needs no mitigations.
       ...["tsc=unstable", "no_timer_check", "mitigations=off", "fsck.mode=skip"],
+      // On a busy host, clearing a huge page can stall the emulated CPU until the daemon's watchdog fires.
+      "transparent_hugepage=never",
       // These only take time.
       ...["cryptomgr.notests", "modprobe.blacklist=kvm_amd,powernow_k8,acpi_cpufreq,ata_piix,ata_generic"],
     ];
