@@ -15,7 +15,7 @@ const words = (text: string): string[] => text.split(/,\s+/);
 const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser, listNodes, getNode,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
   getTask, listBackupStates, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
-  GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
+  getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
   GET /networks, GET /networks/, GET /networks/{ref}, GET /secrets, GET /secrets/{ref}, GET /configs,
   GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
   GET /tasks/{ref}, POST /tsswarm/rpc`);
