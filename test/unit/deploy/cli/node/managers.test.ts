@@ -109,7 +109,11 @@ test("promote and demote change roles with Docker's output, and continue past a 
   const demote = command();
   await changeRoles(demote.context, ["m", "w"], "worker");
   assert.deepEqual(demote.asked, [{ id: "m", role: NodeRole.WORKER }]);
-  assert.equal(demote.said(), "Manager m demoted in the swarm.\nNode w is already a worker.\n");
+  assert.deepEqual(demote.said().trim().split("\n"), [
+    "Manager m demoted in the swarm.",
+    "Node m had the root CA's key as a manager. If others may have access to its disk, run `tsswarm swarm ca --rotate`.",
+    "Node w is already a worker.",
+  ]);
   const last = command(new SwarmError("FailedPrecondition", "attempting to demote the last manager of the swarm"));
   await changeRoles(last.context, ["m"], "worker");
   assert.match(last.said(), /Error response from daemon: attempting to demote the last manager/);
