@@ -7,8 +7,9 @@ import * as koffi from "koffi";
 
 import { type ErrorCode, SwarmError } from "../proto/base/errors.ts";
 
-/** The C library. Use `lib.func` directly only for declarations that libc() cannot type. */
-export const lib: koffi.LibraryHandle = koffi.load("libc.so.6");
+const lib = koffi.load("libc.so.6");
+const threadErrno = koffi.errno;
+let savedErrno = 0;
 
 /**
  * Declares a synchronous C library function from a koffi prototype, with parameters such as `_Out_ int *fd`, `const
@@ -16,7 +17,13 @@ export const lib: koffi.LibraryHandle = koffi.load("libc.so.6");
  */
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the parameter is the declaration's type
 export function libc<Call extends (...args: never[]) => unknown>(prototype: string): Call {
-  return lib.func(prototype) as unknown as Call;
+  const call = lib.func(prototype) as (...args: never[]) => unknown;
+  return ((...args: never[]): unknown => {
+    const result = call(...args);
+    // Nothing may run or allocate before this, because a garbage collection can overwrite errno.
+    savedErrno = threadErrno();
+    return result;
+  }) as Call;
 }
 
 const ERRNO_NAMES = new Map<number, string>(
@@ -30,7 +37,7 @@ const strerror = libc<(errno: number) => string>("const char *strerror(int errnu
 
 /** Returns the errno of the last call on this thread. Read it before making any other call. */
 export function lastErrno(): number {
-  return koffi.errno();
+  return savedErrno;
 }
 
 /** Returns a name such as "ENOENT", or "errno 4711" for an unknown number. */
