@@ -24,7 +24,8 @@ import { type DevicePeers, devicePeers, handshakeSteps, peerChanges } from "./pe
 import type { TunnelPeer } from "./peers.ts";
 
 const LOOPBACK_INDEX = 1;
-const NO_WIREGUARD = "the kernel has no WireGuard; load it with: modprobe wireguard, or install wireguard-go";
+const NO_WIREGUARD =
+  "the kernel has no WireGuard; run modprobe wireguard and restart the daemon, or install wireguard-go";
 
 export interface TunnelDeviceOptions {
   readonly worker: NetworkWorker;
