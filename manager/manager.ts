@@ -3,20 +3,12 @@
 
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
-import { type HeldImage, ImageSourcesService, type NeededImage } from "../proto/gen/blobs.ts";
-import { NodeCaService } from "../proto/gen/ca.ts";
-import { ControlService } from "../proto/gen/control.ts";
-import { DispatcherService } from "../proto/gen/dispatcher.ts";
+import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
-import { NetworksService } from "../proto/gen/networks.ts";
-import { RoutersService } from "../proto/gen/routes.ts";
-import { RaftMembershipService } from "../proto/gen/raft.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
-import type { Handlers } from "../proto/rpc/methods.ts";
 import type { RpcServer } from "../proto/rpc/server.ts";
 import { ACCESS } from "./rpc/access.ts";
-import { checkForwarder, checkOperator, checkPeer } from "./rpc/authorization.ts";
 import { Alerts } from "./alerts/alerts.ts";
 import { checkBackupAllowed } from "./control/unlock-key.ts";
 import { followUnlockKey } from "./autolock/follow.ts";
@@ -33,22 +25,16 @@ import { encodeBackup } from "./backup/format.ts";
 import { encryptBackup } from "./backup/encryption.ts";
 import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./membership/bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
-import { rootCertificate } from "./ca/handlers.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
-import { dispatcherHandlers, imageSourcesHandlers, networksHandlers, routersHandlers } from "./rpc/agent-handlers.ts";
 import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
 import { draftStore } from "./membership/initial-state.ts";
-import { grpcNetwork } from "./rpc/grpc-network.ts";
 import { segmentHandlers, segmentSources } from "./history/exchange.ts";
-import { HistoryStore } from "./history/history-store.ts";
+import type { HistoryStore } from "./history/history-store.ts";
 import type { History } from "./history/types.ts";
 import { runLeaderTerms } from "./leader/term-loop.ts";
-import { leaderProxy } from "./rpc/leader-proxy.ts";
 import { type ImageLookupState, imageLookupState } from "./image-lookup.ts";
 import { LeaderLocator } from "./leader/locator.ts";
-import { FormatLevelGate } from "./leader/format-levels.ts";
-import { CONTROL_READS } from "./rpc/linearizable.ts";
 import { managerMembers } from "./membership/member-info.ts";
 import {
   openForcedStorage,
@@ -58,31 +44,18 @@ import {
   openExistingStorage,
 } from "./membership/member-storage.ts";
 import { managerMetrics } from "./metrics/metrics.ts";
+import { type OpenState, type RaftGroup, networkOf, openState } from "./open-state.ts";
+import { type ManagerServices, managerServices } from "./rpc/manager-services.ts";
 import type { ManagerNetwork, RaftTransport } from "./rpc/network.ts";
-import { checkLeaderSupports } from "./rpc/older-leader.ts";
 import { type HistoryQueries, createHistoryQueries } from "./history/query/handlers.ts";
 import { Peers } from "./rpc/peers.ts";
-import type { Member } from "./replication/membership.ts";
 import type { RaftStorage } from "./replication/storage/raft-storage.ts";
-import { ReplicatedLog } from "./replication/replicated-log.ts";
+import type { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./backup/restore.ts";
-import { checkCallKeys } from "./ca/node-keys.ts";
 import { neededAmong } from "./store/image-needs.ts";
-import { Store, type StoreEvent } from "./store/store.ts";
+import type { Store } from "./store/store.ts";
 import { DashboardRoute } from "./routing/dashboard-route.ts";
 import { UserDirectory } from "./users/directory.ts";
-
-/** Log entries between snapshots, as in SwarmKit. */
-const SNAPSHOT_EVERY = 10_000;
-
-interface ManagerDeps {
-  readonly network: ManagerNetwork;
-  readonly store: Store;
-  readonly log: ReplicatedLog;
-  readonly storage: RaftStorage;
-  readonly historyStore: HistoryStore;
-  readonly raft: RaftTransport;
-}
 
 export class Manager implements GroupManager {
   readonly nodeId: string;
@@ -104,15 +77,10 @@ export class Manager implements GroupManager {
   readonly #raft: RaftTransport;
   readonly #peers: Peers;
   readonly #leadership: LeaderLocator;
-  readonly #dispatcher: Handlers<DispatcherService>;
-  readonly #networks: Handlers<NetworksService>;
-  readonly #routers: Handlers<RoutersService>;
-  readonly #imageSources: Handlers<ImageSourcesService>;
-  readonly #nodeCa: Handlers<NodeCaService>;
-  readonly #membership: Handlers<RaftMembershipService>;
+  readonly #services: ManagerServices;
   readonly #removed: AbortController = new AbortController();
 
-  private constructor(options: GroupManagerOptions, deps: ManagerDeps) {
+  private constructor(options: GroupManagerOptions, deps: OpenState) {
     const { log, network, store } = deps;
     this.#options = options;
     this.#network = network;
@@ -135,59 +103,8 @@ export class Manager implements GroupManager {
     this.#leadership = leadership;
     this.users = new UserDirectory({ ...options, store, catchUp: (signal) => this.#catchUp(signal) });
     this.dashboardRoute = new DashboardRoute(store);
-    const onRoles = (listener: () => void): (() => void) =>
-      store.subscribe(({ events }) => {
-        const changes = (event: StoreEvent): boolean =>
-          event.kind === "node" && (event.action === "remove" || event.old?.role !== event.object.role);
-        if (events.some(changes)) listener();
-      });
-    this.control = leaderProxy({
-      service: ControlService,
-      leadership,
-      peers,
-      onRoles,
-      local: (leading) => leading.control,
-      admit: (context) => checkOperator(store.view(), context),
-      repeatable: CONTROL_READS,
-      checkPassed: (call, { addr, raftId }) => {
-        const reported = log.members().find((member) => member.raftId === raftId)?.program;
-        if (reported !== undefined) checkLeaderSupports(call, { ...reported, addr });
-      },
-    });
-    const nodeCa = leaderProxy({
-      service: NodeCaService,
-      leadership,
-      peers,
-      onRoles,
-      local: (leading) => leading.nodeCa,
-      admit: (context) => {
-        checkForwarder(store.view(), context);
-        checkCallKeys(store.view(), context);
-      },
-      repeatable: ["getRootCaCertificate", "reportNodeCertificate"],
-    });
-    // The joining node verifies the root certificate, so any manager with state can serve it.
-    const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {
-      const response = rootCertificate(store.view());
-      return response === undefined ? nodeCa.getRootCaCertificate(request, context) : Promise.resolve(response);
-    };
-    this.#nodeCa = { ...nodeCa, getRootCaCertificate };
-    this.#membership = leaderProxy({
-      service: RaftMembershipService,
-      leadership,
-      peers,
-      onRoles,
-      local: (leading) => leading.membership,
-      admit: (context) => checkForwarder(store.view(), context),
-      repeatable: ["join", "leave", "confirmUnlockKey"],
-    });
-    this.#dispatcher = dispatcherHandlers({
-      leadership,
-      managers: () => log.members().flatMap((member) => (member.isLearner ? [] : [member.addr])),
-    });
-    this.#networks = networksHandlers({ leadership });
-    this.#routers = routersHandlers({ leadership });
-    this.#imageSources = imageSourcesHandlers({ leadership });
+    this.#services = managerServices({ store, log, leadership, peers });
+    this.control = this.#services.control;
     log.subscribe(() => this.#noticeRemoval());
     this.#noticeRemoval();
   }
@@ -254,49 +171,8 @@ export class Manager implements GroupManager {
     return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
-  static async #openOn(
-    storage: RaftStorage,
-    group: { readonly options: GroupManagerOptions; readonly contacts: readonly Member[] },
-    signal: AbortSignal,
-  ): Promise<Manager> {
-    const { contacts, options } = group;
-    const { clock, logger, random } = options;
-    const network = networkOf(options);
-    const store = new Store({ now: () => clock.now() });
-    let raft: RaftTransport | undefined;
-    try {
-      const historyStore = await HistoryStore.open({
-        ...storageOptions(options),
-        clock,
-        store,
-        storage,
-        logger: logger.child("history"),
-      });
-      const log = await ReplicatedLog.open(
-        {
-          storage,
-          clock,
-          random,
-          logger: logger.child("log"),
-          target: store,
-          snapshot: () => store.save(),
-          snapshotEvery: options.snapshotEvery ?? SNAPSHOT_EVERY,
-          transport: (receiver) => {
-            raft = network.raft(receiver, storage.meta, (caller) => checkPeer(store, caller));
-            return raft.transport;
-          },
-          seeds: contacts,
-        },
-        signal,
-      );
-      store.attach(log, new FormatLevelGate({ log, store }));
-      if (raft === undefined) throw new Error("the log did not create a transport");
-      return new Manager(options, { network, store, log, historyStore, raft, storage });
-    } catch (error) {
-      raft?.close();
-      await storage.close();
-      throw error;
-    }
+  static async #openOn(storage: RaftStorage, group: RaftGroup, signal: AbortSignal): Promise<Manager> {
+    return new Manager(group.options, await openState(storage, group, signal));
   }
 
   get removed(): AbortSignal {
@@ -344,13 +220,7 @@ export class Manager implements GroupManager {
   }
 
   register(server: Pick<RpcServer, "add">): void {
-    server.add(ControlService, this.control, ACCESS.control);
-    server.add(DispatcherService, this.#dispatcher, ACCESS.dispatcher);
-    server.add(NetworksService, this.#networks, ACCESS.networks);
-    server.add(RoutersService, this.#routers, ACCESS.routers);
-    server.add(ImageSourcesService, this.#imageSources, ACCESS.imageSources);
-    server.add(NodeCaService, this.#nodeCa, ACCESS.nodeCa);
-    server.add(RaftMembershipService, this.#membership, ACCESS.raftMembership);
+    this.#services.register(server);
     server.add(HistorySegmentsService, segmentHandlers(this.#historyStore, this.#store), ACCESS.historySegments);
     this.#raft.register(server);
   }
@@ -364,7 +234,7 @@ export class Manager implements GroupManager {
       leadership: this.#leadership,
       network: this.#network,
     };
-    const self = { log: this.#log, membership: this.#membership, caller: this.#self };
+    const self = { log: this.#log, membership: this.#services.membership, caller: this.#self };
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
@@ -414,7 +284,7 @@ export class Manager implements GroupManager {
         requestSnapshot: () => this.#log.requestSnapshot(),
         catchUp: (until) => this.hasMajority(until),
         confirm: (generation, until) =>
-          this.#membership.confirmUnlockKey({ generation }, { caller: this.#self, signal: until }),
+          this.#services.membership.confirmUnlockKey({ generation }, { caller: this.#self, signal: until }),
       },
       signal,
     );
@@ -422,7 +292,7 @@ export class Manager implements GroupManager {
 
   async leave(signal: AbortSignal): Promise<void> {
     try {
-      await this.#membership.leave({}, { caller: this.#self, signal });
+      await this.#services.membership.leave({}, { caller: this.#self, signal });
     } catch (error) {
       // If the member was removed, the call succeeded and only its response was lost.
       if (!this.#log.isRemoved) throw error;
@@ -492,8 +362,4 @@ export class Manager implements GroupManager {
     if (this.#log.isRemoved && !this.removed.aborted)
       this.#removed.abort(new SwarmError("FailedPrecondition", "this manager was removed from the Raft group"));
   }
-}
-
-function networkOf(options: GroupManagerOptions): ManagerNetwork {
-  return options.network ?? grpcNetwork(options);
 }
