@@ -2,31 +2,21 @@
 // the leader's network table. Changes are serialized. After a restart, a container's attachments are recovered from its
 // task and the kernel.
 
-import {
-  type NetworkComponent,
-  type NetworkTable,
-  type Resolver,
-  type NetworkSandbox,
-  isInternalOnly,
-} from "./component.ts";
-import { withDeadline } from "../../proto/base/abort.ts";
+import type { NetworkComponent, NetworkSandbox, NetworkTable, Resolver } from "./component.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
+import type { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { PathReport } from "../../proto/gen/dispatcher.ts";
 import type { DataPath } from "../../proto/gen/objects.ts";
 import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
-import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
 import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
-import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network/driver.ts";
 import type { AttachmentClient } from "../../proto/model/network/attachment-client.ts";
 import { type ReservedPort, reservedPorts } from "../../proto/model/network/reserved-ports.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { hasNetworksFirst, networksFirst } from "./device/interface-names.ts";
-import { isMacvlan } from "./device/macvlan.ts";
 import type { DefaultBridge } from "./bridge/default-bridge.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
@@ -35,6 +25,8 @@ import { repairPeriodically } from "./repair-timer.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
+import { TableWaiters } from "./table/table-waiters.ts";
+import { addressesOf, isBridged, isHostPort, namespaceOf } from "./task-mode.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 
@@ -58,8 +50,6 @@ export interface ClusterListener {
   onLeave(signal: AbortSignal): Promise<void>;
 }
 
-/** How long a container waits for its networks to appear in the table. */
-const TABLE_MS_MAX = 10_000;
 /**
  * A grace period for packets in flight when the last node confirmed, and for clients that track a service's tasks
  * themselves.
@@ -76,8 +66,7 @@ export class ClusterNetworks {
   readonly #running: Map<string, Pick<TaskNetworkState, "namespace" | "pid">> = new Map();
   /** IDs of containers that can receive traffic through published ports or networks. */
   readonly #reachable: Set<string> = new Set();
-  /** Waiters to notify when the table changes. */
-  readonly #newer: Set<Notifier> = new Set();
+  readonly #waiters: TableWaiters;
   readonly #components: NetworkComponents;
   readonly #withdrawals: Withdrawals;
   /** Reports `programPorts` to the leader. */
@@ -104,6 +93,7 @@ export class ClusterNetworks {
     this.#survey = new NetworkDiagnostics({ ...options, worker: bridge.worker, node, lock: this.#turn });
     this.#components = new NetworkComponents({ make: options.components, table: () => this.#table, logger });
     this.#file = new TableFile(options);
+    this.#waiters = new TableWaiters(clock);
     this.#withdrawals = new Withdrawals(clock);
   }
 
@@ -197,7 +187,7 @@ export class ClusterNetworks {
       });
       if (message.resultsIn > 0) this.#options.onApplied?.(this.#table);
       if (message.complete) this.#listener?.onTable();
-      for (const notice of this.#newer) notice.raise();
+      this.#waiters.notify();
       return followed ? this.#table.sequence : undefined;
     }, signal);
   }
@@ -212,18 +202,11 @@ export class ClusterNetworks {
     const { containerId, network } = request;
     const namespace = await this.#namespaceOf(network, signal);
     if (namespace !== "own") return { namespace, addresses: [], ports: [], hasNames: false };
-    const bridged = this.#isBridged(network)
+    const bridged = isBridged(network, this.#table.networks)
       ? await this.#options.bridge.reserve({ taskId: containerId, ports: network.ports.filter(isHostPort) })
       : { addresses: [], ports: [] };
     this.#note(containerId, network);
-    const addresses = [...bridged.addresses, ...network.networks.flatMap((each) => each.addresses)];
-    const named = network.networks.filter(({ networkId }) => this.#table.networks.get(networkId)?.ingress === false);
-    const hasNames = named.length > 0;
-    // Applications advertise the address of their hostname, and on another node the bridge address belongs to a
-    // different container. So it is used only if there is no other network, and then IPv4 only, as on Docker's default
-    // bridge.
-    const namedAddresses = hasNames ? named.flatMap((each) => each.addresses) : bridged.addresses.slice(0, 1);
-    return { namespace, addresses, namedAddresses, ports: bridged.ports, hasNames };
+    return { namespace, ports: bridged.ports, ...addressesOf(network, this.#table.networks, bridged.addresses) };
   }
 
   /** For a container that is already attached, this repairs its attachments. */
@@ -233,15 +216,15 @@ export class ClusterNetworks {
     const ids = network.networks.map(({ networkId }) => networkId);
     await this.#admit(ids, signal);
     const { bridge } = this.#options;
-    const isBridged = this.#isBridged(network);
+    const needsBridge = isBridged(network, this.#table.networks);
     if (network.networks.length === 0 || this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation !== true) {
-      if (isBridged) await bridge.attach(containerId, pid, signal);
+      if (needsBridge) await bridge.attach(containerId, pid, signal);
       await this.#attachNetworks(request, "bridge first", signal);
       return;
     }
     // Programs list interfaces in the order of their creation, and many use the first address that they find.
     await this.#attachNetworks(request, "networks first", signal);
-    if (!isBridged) return;
+    if (!needsBridge) return;
     await bridge.attach(containerId, pid, signal, `eth${network.networks.length}`);
     await this.#turn.run(() => this.#components.restoreRoutes(containerId, signal), signal);
   }
@@ -331,7 +314,7 @@ export class ClusterNetworks {
   }
 
   leader(signal: AbortSignal): Promise<AttachmentClient> {
-    return this.#until(() => this.#leader, "a network lookup on a manager", signal);
+    return this.#waiters.until(() => this.#leader, "a network lookup on a manager", signal);
   }
 
   /** Returns the IDs of this node's standalone container attachments in the leader's table. */
@@ -402,28 +385,10 @@ export class ClusterNetworks {
     if (networks.length > 0 || ports.length > 0) this.#reachable.add(containerId);
   }
 
-  /** Derives the container's network mode from the drivers of its networks. */
-  async #namespaceOf({ networks }: NetworkRequest, signal: AbortSignal): Promise<"own" | "host" | "none"> {
-    if (networks.length === 0) return "own";
-    const ids = networks.map(({ networkId }) => networkId);
-    await this.#untilKnown(ids, signal);
-    const drivers = ids.map((id) => this.#table.networks.get(id)?.driver);
-    if (drivers.includes(HOST_DRIVER)) return "host";
-    return drivers.includes(NULL_DRIVER) ? "none" : "own";
-  }
-
-  /**
-   * Whether the container needs the default bridge, for host ports or as its only external access. Its networks must be
-   * in the table.
-   */
-  #isBridged(request: NetworkRequest): boolean {
-    const known = this.#known(request);
-    const hasOwnGateway = known.some((network) => isMacvlan(network) && !network.internal);
-    return !isInternalOnly(known) && (!hasOwnGateway || request.ports.some(isHostPort));
-  }
-
-  #known({ networks }: NetworkRequest): readonly NetworkEntry[] {
-    return networks.flatMap(({ networkId }) => this.#table.networks.get(networkId) ?? []);
+  async #namespaceOf(request: NetworkRequest, signal: AbortSignal): Promise<TaskNetworkState["namespace"]> {
+    const ids = request.networks.map(({ networkId }) => networkId);
+    if (ids.length > 0) await this.#untilKnown(ids, signal);
+    return namespaceOf(request, this.#table.networks);
   }
 
   async #attachNetworks(
@@ -455,26 +420,7 @@ export class ClusterNetworks {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
     const isKnown = (): true | undefined =>
       (missing() === undefined && this.#components.self !== undefined) || undefined;
-    await this.#until(isKnown, "waiting for the task's networks from a manager", signal);
-  }
-
-  /** Calls `check` after each table update until it returns a value. */
-  async #until<T>(check: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
-    const notice = new Notifier();
-    this.#newer.add(notice);
-    try {
-      return await withDeadline(
-        { clock: this.#options.clock, ms: TABLE_MS_MAX, what, parent: signal },
-        async (soon) => {
-          for (let found = check(); ; found = check()) {
-            if (found !== undefined) return found;
-            await notice.wait(soon);
-          }
-        },
-      );
-    } finally {
-      this.#newer.delete(notice);
-    }
+    await this.#waiters.until(isKnown, "waiting for the task's networks from a manager", signal);
   }
 
   /** Takes the lock once per component, so that table changes can be applied in between. */
@@ -485,10 +431,6 @@ export class ClusterNetworks {
       this.#survey.noteRepairs(await this.#turn.run(() => this.#components.repair(part, signal), signal));
     if (report() !== before) await this.#reportPorts?.();
   }
-}
-
-function isHostPort(port: PortConfig): boolean {
-  return port.publishMode === PortConfig_PublishMode.HOST;
 }
 
 function unknown(networkId: string): SwarmError {
