@@ -1,17 +1,13 @@
 // Runs the encrypted network benchmark's rounds in a private network namespace, on the overlay benchmark's two nodes.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { ENCRYPTED, OverlayLab } from "../../container/support/overlay-lab.ts";
 import { overlayPair, receiveOn } from "./overlay-layouts.ts";
+import { printRows } from "./own-namespaces.ts";
 import type { BenchRow } from "./row.ts";
 import { stopIperf, throughputRounds, throughputRow } from "./throughput.ts";
 import { WireguardLayout } from "./wireguard-layout.ts";
 
-const dir = mkdtempSync(join(tmpdir(), "tsswarm-encrypted-bench-"));
-
-async function run(): Promise<readonly BenchRow[]> {
+async function run(dir: string): Promise<readonly BenchRow[]> {
   const lab = await OverlayLab.start(dir, ENCRYPTED);
   const layout = new WireguardLayout(lab);
   try {
@@ -35,9 +31,4 @@ async function run(): Promise<readonly BenchRow[]> {
   }
 }
 
-try {
-  process.stdout.write(JSON.stringify(await run()));
-} finally {
-  rmSync(dir, { recursive: true, force: true });
-}
-process.exit(0);
+await printRows(run);

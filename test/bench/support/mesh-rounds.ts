@@ -3,12 +3,12 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { spinUntil } from "../../support/spin-until.ts";
 import { type LabNode, type LabTask, MeshLab, TARGET_PORT, inside } from "../../container/support/mesh-lab.ts";
+import { printRows } from "./own-namespaces.ts";
 import type { BenchRow } from "./row.ts";
 import { median, rounded } from "./statistics.ts";
 
@@ -29,11 +29,10 @@ interface Way {
   readonly url: string;
 }
 
-const dir = mkdtempSync(join(tmpdir(), "tsswarm-mesh-bench-"));
 const servers: ChildProcess[] = [];
 
 /** One worker that answers every request with a few bytes. */
-async function serve(peer: { readonly pid: number }, port: number): Promise<void> {
+async function serve(dir: string, peer: { readonly pid: number }, port: number): Promise<void> {
   const home = join(dir, `nginx-${peer.pid}-${port}`);
   mkdirSync(home);
   const config = join(home, "nginx.conf");
@@ -87,7 +86,7 @@ RULES`,
   }
 }
 
-async function run(): Promise<readonly BenchRow[]> {
+async function run(dir: string): Promise<readonly BenchRow[]> {
   const lab = await MeshLab.start({ nodes: 3, dir: join(dir, "mesh") });
   const peer = await MeshLab.start({ nodes: 3, dir: join(dir, "snat"), beside: lab });
   try {
@@ -96,7 +95,7 @@ async function run(): Promise<readonly BenchRow[]> {
       const tasks = [];
       for (const number of [2, 3]) tasks.push(await each.addTask("web", each.node(number), { silent: true }));
       await each.apply();
-      for (const task of tasks) await serve(task.peer, TARGET_PORT);
+      for (const task of tasks) await serve(dir, task.peer, TARGET_PORT);
       if (each === peer) translateClients(peer.nodes, tasks);
     }
     // A port with a single task, on the node where clients enter.
@@ -104,8 +103,8 @@ async function run(): Promise<readonly BenchRow[]> {
     own.publish("web", `${PORT}`);
     const task = await own.addTask("web", own.node(1), { silent: true });
     await own.apply();
-    await serve(task.peer, TARGET_PORT);
-    await serve(own.node(1).host, DIRECT_PORT);
+    await serve(dir, task.peer, TARGET_PORT);
+    await serve(dir, own.node(1).host, DIRECT_PORT);
     try {
       return await rounds(lab.client, [
         { name: "direct", url: `http://${own.node(1).address.v4}:${DIRECT_PORT}/` },
@@ -162,9 +161,4 @@ async function rounds(client: { readonly pid: number }, ways: readonly Way[]): P
   return rows;
 }
 
-try {
-  process.stdout.write(JSON.stringify(await run()));
-} finally {
-  rmSync(dir, { recursive: true, force: true });
-}
-process.exit(0);
+await printRows(run);

@@ -1,21 +1,16 @@
 // Runs the overlay benchmark's rounds in a private network namespace. Two nodes share one bridge, each on its own CPU
 // if the host has two, with container pairs connected in different layouts.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-
 import type { MeshPeer } from "../../container/support/mesh-peer.ts";
 import { APP, DIRECT, OverlayLab } from "../../container/support/overlay-lab.ts";
+import { printRows } from "./own-namespaces.ts";
 import type { BenchRow } from "./row.ts";
 import { dockerPair, overlayPair, plainPair, receiveOn } from "./overlay-layouts.ts";
 import { stopIperf, throughputRounds, throughputRow } from "./throughput.ts";
 
 const BARE: typeof DIRECT = { ...DIRECT, id: "bare", name: "bare", vni: 5_001, subnets: ["10.63.0.0/24"] };
 
-const dir = mkdtempSync(join(tmpdir(), "tsswarm-overlay-bench-"));
-
-async function run(): Promise<readonly BenchRow[]> {
+async function run(dir: string): Promise<readonly BenchRow[]> {
   const peers: MeshPeer[] = [];
   const lab = await OverlayLab.start(dir, APP, BARE);
   try {
@@ -40,9 +35,4 @@ async function run(): Promise<readonly BenchRow[]> {
   }
 }
 
-try {
-  process.stdout.write(JSON.stringify(await run()));
-} finally {
-  rmSync(dir, { recursive: true, force: true });
-}
-process.exit(0);
+await printRows(run);

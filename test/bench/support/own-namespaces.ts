@@ -2,6 +2,8 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { BenchRow } from "./row.ts";
 
@@ -16,4 +18,15 @@ export async function inOwnNamespaces(program: string, signal: AbortSignal): Pro
   const [code] = (await once(child, "close")) as [number | null];
   if (code !== 0) throw new Error(`${program} ended with ${code ?? "a signal"}: ${output}`);
   return JSON.parse(output) as readonly BenchRow[];
+}
+
+/** The program's side: measures in a temporary directory, prints the rows and exits. */
+export async function printRows(measure: (dir: string) => Promise<readonly BenchRow[]>): Promise<never> {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-bench-"));
+  try {
+    process.stdout.write(JSON.stringify(await measure(dir)));
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+  process.exit(0);
 }
