@@ -83,7 +83,7 @@ test("without the module, wireguard-go talks to the other node's kernel and surv
   const client = await start(manager, "client", "--network", "secret");
   await start(worker, "server", "--network", "secret");
   const request = (): Promise<string> =>
-    manager.must(`nsenter -t ${client.pid} -n -m wget -qO- -T 30 "http://server/bytes?n=20000&marker"`);
+    manager.must(`nsenter -t ${client.pid} -n -m timeout 30 wget -qO- "http://server/bytes?n=20000&marker"`);
   await eventually(() => request().catch(() => undefined), undefined, SLOWLY);
   const pid = await worker.must("pgrep -x wireguard-go");
   await worker.must("systemctl stop tsswarmd.socket tsswarmd");
