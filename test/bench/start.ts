@@ -37,6 +37,8 @@ export const bench: Bench = async (signal) => {
       const mine = await timeOurs({ runtime, bed, hasUserns: false }, signal);
       const other = await peer.run();
       const inUserns = await timeOurs({ runtime, bed, hasUserns: true }, signal);
+      // A start takes about 7 ms longer after the peer's than after one of ours, so both of ours follow the peer.
+      await peer.run();
       if (run < 0) continue;
       ours.push(mine);
       theirs.push(other);
