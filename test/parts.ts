@@ -232,6 +232,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "dashboard",
+    patterns: ["test/dashboard/**/*.test.ts"],
+    flags: oneByOne(600_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "images",
     patterns: ["test/images/**/*.test.ts"],
     flags: oneByOne(600_000),

@@ -5,10 +5,10 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { DEMO } from "../support/network-probes.ts";
-import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
-import { openViewer } from "./support/viewer.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "../cluster/dashboard/support/browser.ts";
+import { openViewer } from "../cluster/dashboard/support/viewer.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const QUICK = ["--stop-grace-period", "1ms"];

@@ -5,10 +5,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
-import { listLabs } from "../../../deploy/lab/lab.ts";
-import { ROOT } from "../../support/source-tree.ts";
-import { runProgram } from "../support/program.ts";
-import { checkPage, launchBrowser, openPage } from "./support/browser.ts";
+import { listLabs } from "../../deploy/lab/lab.ts";
+import { ROOT } from "../support/source-tree.ts";
+import { runProgram } from "../cluster/support/program.ts";
+import { checkPage, launchBrowser, openPage } from "../cluster/dashboard/support/browser.ts";
 
 const MAIN = `${ROOT}deploy/packaging/demo/main.ts`;
 const hasLab = async () => (await listLabs()).some(({ name }) => name === "demo");

@@ -4,12 +4,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator, Page, WebSocketRoute } from "playwright-core";
-import { daemonPid } from "../../../deploy/lab/process.ts";
-import { defined } from "../../../proto/base/assert.ts";
-import { DEMO } from "../support/network-probes.ts";
-import { openTestLab } from "../support/test-lab.ts";
-import { bound, eventually } from "../support/timeouts.ts";
-import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
+import { daemonPid } from "../../deploy/lab/process.ts";
+import { defined } from "../../proto/base/assert.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "../cluster/dashboard/support/browser.ts";
 
 const MANAGERS = ["m1", "m2", "m3"];
 const lab = await openTestLab({ name: "dfail", managers: MANAGERS.length, workers: 0 });

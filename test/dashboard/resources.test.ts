@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator, Page } from "playwright-core";
-import { DEMO } from "../support/network-probes.ts";
-import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
-import { row, untilTexts } from "./support/tables.ts";
-import { openViewer } from "./support/viewer.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "../cluster/dashboard/support/browser.ts";
+import { row, untilTexts } from "../cluster/dashboard/support/tables.ts";
+import { openViewer } from "../cluster/dashboard/support/viewer.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const VALUES = ["first-secret-value", "second-secret-value", "content-of-a-config"] as const;

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { DEMO } from "../support/network-probes.ts";
-import { openTestLab } from "../support/test-lab.ts";
-import { checkPage, launchBrowser, openPage, startDashboardOn } from "./support/browser.ts";
-import { row, untilTexts } from "./support/tables.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { checkPage, launchBrowser, openPage, startDashboardOn } from "../cluster/dashboard/support/browser.ts";
+import { row, untilTexts } from "../cluster/dashboard/support/tables.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const STACK = `
