@@ -171,8 +171,8 @@ export class Manager implements GroupManager {
     return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
-  static async #openOn(storage: RaftStorage, group: RaftGroup, signal: AbortSignal): Promise<Manager> {
-    return new Manager(group.options, await openState(storage, group, signal));
+  static #openOn(storage: RaftStorage, group: RaftGroup, signal: AbortSignal): Promise<Manager> {
+    return openState(storage, { ...group, create: (state) => new Manager(group.options, state) }, signal);
   }
 
   get removed(): AbortSignal {

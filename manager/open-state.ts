@@ -30,9 +30,12 @@ export interface RaftGroup {
   readonly contacts: readonly Member[];
 }
 
-/** Closes the storage on failure. */
-export async function openState(storage: RaftStorage, group: RaftGroup, signal: AbortSignal): Promise<OpenState> {
-  const { contacts, options } = group;
+/** Returns what `create` makes of the state. Closes the storage if either step fails. */
+export async function openState<T>(
+  storage: RaftStorage,
+  { contacts, create, options }: RaftGroup & { readonly create: (state: OpenState) => T },
+  signal: AbortSignal,
+): Promise<T> {
   const { clock, logger, random } = options;
   const network = networkOf(options);
   const store = new Store({ now: () => clock.now() });
@@ -64,7 +67,7 @@ export async function openState(storage: RaftStorage, group: RaftGroup, signal: 
     );
     store.attach(log, new FormatLevelGate({ log, store }));
     if (raft === undefined) throw new Error("the log did not create a transport");
-    return { network, store, log, historyStore, raft, storage };
+    return create({ network, store, log, historyStore, raft, storage });
   } catch (error) {
     raft?.close();
     await storage.close();
