@@ -26,7 +26,7 @@ import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
-import { addressesOf, isBridged, isHostPort, namespaceOf } from "./task-mode.ts";
+import { addressesOf, isBridged, namespaceOf } from "./task-mode.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 
@@ -203,7 +203,7 @@ export class ClusterNetworks {
     const namespace = await this.#namespaceOf(network, signal);
     if (namespace !== "own") return { namespace, addresses: [], ports: [], hasNames: false };
     const bridged = isBridged(network, this.#table.networks)
-      ? await this.#options.bridge.reserve({ taskId: containerId, ports: network.ports.filter(isHostPort) })
+      ? await this.#options.bridge.reserve({ taskId: containerId, ports: network.ports })
       : { addresses: [], ports: [] };
     this.#note(containerId, network);
     return { namespace, ports: bridged.ports, ...addressesOf(network, this.#table.networks, bridged.addresses) };

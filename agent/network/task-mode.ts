@@ -39,7 +39,7 @@ export function addressesOf(
   return { addresses, namedAddresses, hasNames };
 }
 
-export function isHostPort(port: PortConfig): boolean {
+function isHostPort(port: PortConfig): boolean {
   return port.publishMode === PortConfig_PublishMode.HOST;
 }
 
