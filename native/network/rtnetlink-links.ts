@@ -75,6 +75,14 @@ export function makeWireguard({ mtu, name }: { readonly name: string; readonly m
   return { type: RTM_NEWLINK, flags: MAKE, header: Buffer.alloc(LINK_HEADER_BYTES), attributes };
 }
 
+/**
+ * Returns the name to request for a link such as wg0 that is created into another namespace. Older kernels reject a name
+ * that the sender's namespace has, but resolve a pattern in the target.
+ */
+export function namePattern(name: string): string {
+  return name.replace(/0$/, "%d");
+}
+
 export interface VethEnd {
   readonly name: string;
   readonly mac: string;

@@ -3,7 +3,7 @@
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { familyOf, lookUpFamily } from "../network/generic-netlink.ts";
 import type { NetworkWorker } from "../network/network.ts";
-import { makeWireguard } from "../network/rtnetlink-links.ts";
+import { makeWireguard, namePattern } from "../network/rtnetlink-links.ts";
 import { setUpByName } from "../network/rtnetlink.ts";
 import { FAMILY_NAME, deviceOf, getDevice, setDevice } from "./netlink.ts";
 import type { Wireguard, WireguardLink } from "./types.ts";
@@ -21,10 +21,8 @@ export async function kernelWireguard(
     implementation: "kernel",
     kind: "wireguard",
     create: async (mtu) => {
-      // Older kernels reject a name that the host has, as wg0 often is. A pattern is resolved in the target namespace.
-      const pattern = name.replace(/0$/, "%d");
       await worker.run([
-        { protocol: "route", into: path, messages: [makeWireguard({ name: pattern, mtu })] },
+        { protocol: "route", into: path, messages: [makeWireguard({ name: namePattern(name), mtu })] },
         { protocol: "route", path, messages: [setUpByName(name)] },
       ]);
       // Unloading the module deletes its devices, and it gets another ID when it is loaded again.

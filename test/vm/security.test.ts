@@ -50,8 +50,8 @@ before(async () => {
     await machine.must(KEEP_BACKGROUND_JOBS);
     await machine.tsswarm("image", "load", "--demo");
   });
-  // The host's own VPN usually has the name of the tunnel's device.
-  await manager.must("ip link add wg0 type wireguard");
+  // The host's own VPN usually has the name of the tunnel's device, and another link may have that of the overlays'.
+  await manager.must("ip link add wg0 type wireguard && ip link add vx0 type bridge");
   await synchronizeClocks(pair);
   await formCluster(pair);
 });

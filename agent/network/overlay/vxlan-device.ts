@@ -92,7 +92,8 @@ export async function createVxlanDevice(
   { network, tunnel, ...device }: NewVxlan,
 ): Promise<void> {
   try {
-    await space.makeInside(rtnetlinkLinks.makeVxlan(device), device.isTunnelled ? tunnel : undefined);
+    const message = rtnetlinkLinks.makeVxlan({ ...device, name: rtnetlinkLinks.namePattern(device.name) });
+    await space.makeInside(message, device.isTunnelled ? tunnel : undefined);
   } catch (error) {
     if (!isSwarmError(error) || error.details["errno"] !== "EEXIST") throw error;
     // The ingress network is created with the cluster.
