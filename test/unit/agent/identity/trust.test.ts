@@ -99,6 +99,30 @@ test("a node joins during a rotation at a manager with the new root, and follows
   assert.deepEqual([drops, record()?.certificate?.keyHashes.length], [1, 1]);
 });
 
+test("a node's first report waits for a renewal that began before keys were recorded", async (t) => {
+  const ca = await makeClusterCa({ seed: 1 });
+  const identity = await NodeIdentity.create(await newOptions(t), { issuer: issuerOf(ca), managers: [] }, signal);
+  const before = identity.tls.keyPem;
+  const reported = Promise.withResolvers<string>();
+  const report = ({ keyPem }: TlsIdentity): Promise<void> => {
+    reported.resolve(keyPem);
+    return Promise.resolve();
+  };
+  const follower = new TrustFollower({ ...sources, identity, report, onRootDropped: () => assert.fail() });
+  const group = new Group(signal);
+  group.spawn((stop) => follower.run(stop));
+  await identity.renew(async (csrPem) => {
+    const issued = await issuerOf(ca)(csrPem, signal);
+    follower.take(nodeTrust(clusterOf(ca).rootCa), undefined);
+    return issued;
+  }, signal);
+  const first = await reported.promise;
+  group.stop();
+  await group.join();
+  assert.notEqual(first, before);
+  assert.equal(first, identity.tls.keyPem);
+});
+
 test("a joining node does not trust a next root that the token's root has not endorsed", async (t) => {
   const ca = await makeClusterCa({ seed: 1 });
   const server = await serveCa(ca);
