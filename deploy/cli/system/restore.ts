@@ -13,6 +13,7 @@ import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
 import { addLocationFlags } from "../volume/backups/location.ts";
 import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
+import { warnOfLostEncryption } from "./restore-encryption.ts";
 import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
 
@@ -98,6 +99,7 @@ async function restore(context: Context, file: string | undefined, options: Opti
   await warnOfEmptySecrets(context);
   if (hasStatus)
     warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal: context.signal }));
+  if (hasStatus) await warnOfLostEncryption(context, { isHeld });
   if (!isHeld) return;
   const status = await until(context, ({ awaitedNodes }) => awaitedNodes.length === 0, REPORTS_MS);
   if (status.held) printDifferences(context, status);

@@ -4,8 +4,10 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { ListBackupsResponse } from "../../../../../proto/gen/backup-control.ts";
-import type { RepositoryRequest } from "../../../../../proto/gen/local.ts";
+import { VersionResponse, type RepositoryRequest } from "../../../../../proto/gen/local.ts";
+import { Cluster, Network } from "../../../../../proto/gen/objects.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { runCommand } from "../../../../support/run-command.ts";
 
 const HELD: RestoreStatus = {
@@ -36,6 +38,31 @@ test("--apply returns when the hold has ended, and succeeds when there is none",
   assert.match(out, /^The backup is applied: no reported task/);
   assert.match(err, /tasks may still run on nodes that have not reported: m1, w9\./);
   assert.deepEqual(await apply(), { out: "No restore is waiting to be applied.\n", err: "", code: 0 });
+});
+
+test("warns if the nodes' reports cannot keep --encrypt-data-path on", async () => {
+  const warnings = async (flags: string[], { datapath = "vxlan", encryptDataPath = false }): Promise<string> => {
+    const spec = { name: "fast", driver: "overlay", options: { "tsswarm.datapath": datapath } };
+    const local = {
+      version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
+      restoreCluster: () => Readable.from([{ addr: "10.0.0.1:2377", nodeId: "m" }]),
+    };
+    const control = {
+      getCluster: () => Promise.resolve(Cluster.create({ spec: { encryptDataPath } })),
+      getRestore: () => Promise.resolve(RestoreStatus.create()),
+      listBackupDestinations: () => Readable.from([{ destinations: [] }]),
+      listFiles: () => Readable.from([{ files: [] }]),
+      listNetworks: () => Readable.from([{ networks: [Network.create({ meta: {}, spec })] }]),
+      listWebhooks: () => Promise.resolve({ webhooks: [] }),
+    };
+    const { code, err } = await runCommand(["system", "restore", ...flags, "-"], { control, local });
+    assert.equal(code, 0, err);
+    return err;
+  };
+  assert.match(await warnings(["--apply"], {}), /--encrypt-data-path is off.* later, run 'tsswarm swarm update/);
+  assert.match(await warnings([], { datapath: "direct" }), /remove the direct networks \(fast\) and run/);
+  assert.equal(await warnings(["--apply"], { encryptDataPath: true }), "");
+  assert.equal(await warnings([], {}), "");
 });
 
 test("rejects conflicting flags before any request", async () => {
