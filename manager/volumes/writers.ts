@@ -5,6 +5,7 @@
 import { cleanPath } from "../../proto/base/path.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { isBehindNat } from "../../proto/model/network/nat.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
@@ -69,7 +70,10 @@ export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): st
     return `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
   const source = mountSourceForSlot(mount, task) || mount.target;
   const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
-  return `${what} may still be in use on ${host}, whose host responds although its daemon does not: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  const state = isBehindNat(node)
+    ? "may be up behind NAT although its daemon does not respond"
+    : "responds although its daemon does not";
+  return `${what} may still be in use on ${host}, whose host ${state}: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
 }
 
 /** Two tasks may overlap only if the service explicitly sets start-first. */

@@ -78,23 +78,42 @@ test("a site whose public address changes is reached again", async () => {
   await lab.until((view) => view.nodes().find(({ status }) => status.addr === "203.0.113.222"));
 });
 
-test("a worker's host counts as up while it responds, and not because its router does", async () => {
-  const until = (hostAnswers: true | undefined): Promise<unknown> =>
-    lab.until((view) =>
-      view
-        .nodes()
-        .find(
-          ({ description, status }) =>
-            description.hostname === "w2" &&
-            status.state === NodeStatus_State.DOWN &&
-            status.hostAnswers === hostAnswers,
-        ),
-    );
-  await lab.kill("w2");
-  await until(true);
+function untilDown(name: string, hostAnswers: true | undefined): Promise<unknown> {
+  return lab.until((view) =>
+    view
+      .nodes()
+      .find(
+        ({ description, status }) =>
+          description.hostname === name && status.state === NodeStatus_State.DOWN && status.hostAnswers === hostAnswers,
+      ),
+  );
+}
+
+async function assertHostStaysUp(name: string): Promise<void> {
+  await untilDown(name, true);
   // The leader would have given up on an unresponsive host by now.
   await new Promise((resolve) => setTimeout(resolve, 7_000));
-  await until(true);
+  await untilDown(name, true);
+}
+
+test("a worker's host counts as up while it responds, and not because its router does", async () => {
+  await lab.kill("w2");
+  await assertHostStaysUp("w2");
   await lab.cut("w2", "both");
-  await until(undefined);
+  await untilDown("w2", undefined);
+});
+
+test("a worker's host still counts as up when its daemon has missed the leader's new key", async () => {
+  await lab.kill("w3");
+  await untilDown("w3", true);
+  const { code, stderr } = await lab.tsswarm("m1", ["swarm", "tunnel-key", "--rotate"]);
+  assert.equal(code, 1);
+  assert.match(stderr, /w3/);
+  await assertHostStaysUp("w3");
+  await lab.start("w3");
+  await lab.until((view) =>
+    view
+      .nodes()
+      .find(({ description, status }) => description.hostname === "w3" && status.state === NodeStatus_State.READY),
+  );
 });

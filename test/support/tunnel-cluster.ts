@@ -6,6 +6,7 @@ import { NetworkTableCopy } from "../../agent/network/table/table.ts";
 import type { ClusterControl } from "../../manager/control/cluster-control.ts";
 import { createControl } from "../../manager/control/create-control.ts";
 import { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
+import type { HostsOptions } from "../../manager/dispatcher/liveness/node-liveness.ts";
 import { StreamBroker } from "../../manager/dispatcher/stream-broker.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { silentLogger } from "../../proto/base/log.ts";
@@ -35,11 +36,11 @@ export class TunnelCluster {
   readonly #work: Promise<unknown>[] = [];
   readonly #sessionIds = new Map<string, string>();
 
-  private constructor() {
+  private constructor(hosts: HostsOptions | undefined) {
     const { clock, store } = this;
     const random = seededRandom(7);
     const streams = new StreamBroker({ clock, random });
-    this.dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams });
+    this.dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
     this.control = createControl({
       ...{ store, clock, random, streams },
       members: () => [],
@@ -49,8 +50,8 @@ export class TunnelCluster {
     });
   }
 
-  static async open(t: TestContext): Promise<TunnelCluster> {
-    const cluster = new TunnelCluster();
+  static async open(t: TestContext, hosts?: HostsOptions): Promise<TunnelCluster> {
+    const cluster = new TunnelCluster(hosts);
     await addCluster(cluster.store);
     let ids = 0;
     await cluster.store.update((tx) => {

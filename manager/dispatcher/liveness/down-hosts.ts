@@ -13,7 +13,7 @@ const SILENT_PROBES = HOST_DEAD_MS / PROBE_MS;
 export interface DownHostsOptions {
   readonly clock: Clock;
   readonly probe: HostProbe;
-  /** Returns the node's IP address if it is stored as down with a responding host, and undefined otherwise. */
+  /** Returns the node's IP address if it is stored as down with a responding host that can be probed. */
   readonly addressOf: (nodeId: string) => string | undefined;
   readonly natOf?: (nodeId: string) => NatHost | undefined;
   /** Called after every further failed probe, until `addressOf` returns undefined. */

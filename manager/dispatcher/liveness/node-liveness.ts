@@ -11,7 +11,6 @@ import type { Random } from "../../../proto/base/random.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
-import { isBehindNat, sharesRouter } from "../../../proto/model/network/nat.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
@@ -21,7 +20,8 @@ import { probeAbsentHosts } from "./absent-hosts.ts";
 import type { BatchWriter, Write } from "../batch-writer.ts";
 import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
-import { type HostProbe, HostWatch, HOST_DEAD_MS, type NatHost } from "./host-watch.ts";
+import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
+import { NatHosts } from "./nat-hosts.ts";
 import { hostSilent, nodeState, taskOrphaned } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
@@ -54,6 +54,7 @@ export class NodeLiveness {
   readonly #heartbeats: Heartbeats;
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
+  readonly #natHosts: NatHosts | undefined;
   /** Functions that cancel the orphan timers of down nodes, by node id. */
   readonly #orphanTimers = new Map<string, () => void>();
   /** Nodes that were unknown at the start and have not sent a heartbeat since. */
@@ -68,17 +69,19 @@ export class NodeLiveness {
       periodMs: () => heartbeatPeriod(store),
       onUnresponsive: (nodeId) => this.#missedHeartbeats(nodeId),
     });
-    const probe = options.hosts?.probe;
-    if (probe === undefined) return;
+    if (options.hosts === undefined) return;
+    const { ownNodeId, probe } = options.hosts;
+    const natHosts = new NatHosts(store, ownNodeId);
+    this.#natHosts = natHosts;
     this.#hosts = new HostWatch({ clock, probe, onDead: (nodeId) => this.#hostDead(nodeId) });
     this.#downHosts = new DownHosts({
       clock,
       probe,
       addressOf: (nodeId) => {
         const status = store.view().nodes.get(nodeId)?.status;
-        return status?.hostAnswers === true ? status.addr : undefined;
+        return status?.hostAnswers === true && natHosts.canProbe(nodeId) ? status.addr : undefined;
       },
-      natOf: (nodeId) => natOf(store, nodeId),
+      natOf: (nodeId) => natHosts.get(nodeId),
       onUnresponsive: (nodeId) => this.#write([hostSilent(nodeId)], "failed to record an unresponsive host"),
     });
   }
@@ -101,6 +104,7 @@ export class NodeLiveness {
     this.#orphanTimers.delete(nodeId);
     const periodMs = this.#heartbeats.beat(nodeId);
     this.#hosts?.markSeen(nodeId, periodMs);
+    this.#natHosts?.beat(nodeId);
     return periodMs;
   }
 
@@ -124,6 +128,7 @@ export class NodeLiveness {
     this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
     this.#hosts?.forget(nodeId);
+    this.#natHosts?.forget(nodeId);
     this.#orphanTimers.get(nodeId)?.();
     this.#orphanTimers.delete(nodeId);
     this.#orphanTasks(nodeId, `node ${nodeId} was removed from the cluster`);
@@ -180,7 +185,7 @@ export class NodeLiveness {
         nodeId: id,
         addr: status.addr,
         isManager: managerStatus !== undefined,
-        behindNat: natOf(store, id),
+        behindNat: this.#natHosts?.get(id),
       }));
     await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
   }
@@ -246,12 +251,6 @@ export class NodeLiveness {
       this.#options.logger.warn(trouble, { error: errorText(error) });
     });
   }
-}
-
-function natOf(store: Store, nodeId: string): NatHost | undefined {
-  const { nodes } = store.view();
-  const node = nodes.get(nodeId);
-  return node !== undefined && isBehindNat(node) ? { nodeId, isShared: sharesRouter(node, nodes.all()) } : undefined;
 }
 
 function heartbeatPeriod(store: Store): number {

@@ -7,6 +7,7 @@ import {
   type FailoverVolumeResponse,
   VolumeDisk_State,
 } from "../../../../proto/gen/volumes.ts";
+import { isBehindNat } from "../../../../proto/model/network/nat.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { diskStateOf } from "../../../../proto/model/volume/epoch.ts";
@@ -114,7 +115,12 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
     const [best = replica] = promotable(tx, source);
     return best.id === replica.id ? [] : [`node ${hostOf(tx, best)} has a fresher replica of volume ${source.name}`];
   });
-  const isUp = tx.nodes.get(first.nodeId)?.status.hostAnswers === true;
+  const node = tx.nodes.get(first.nodeId);
+  const isUp = node?.status.hostAnswers === true;
+  const state =
+    isUp && isBehindNat(node)
+      ? "may still be up behind NAT, with its containers running"
+      : "still responds, so its containers are probably running";
   const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
   const unrelated = tx.volumes.byName(first.name).filter((copy) => isReplica(first) && isHome(copy) && copy.hasData);
   return [
@@ -126,7 +132,7 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
       (copy) =>
         `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, which "tsswarm volume use" can switch to`,
     ),
-    ...(isUp ? [`the host of ${hostOf(tx, first)} still responds, so its containers are probably running`] : []),
+    ...(isUp ? [`the host of ${hostOf(tx, first)} ${state}`] : []),
     ...(promotions.length > 1
       ? ["each volume is replicated separately, so their contents are from different times"]
       : []),
