@@ -11,7 +11,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WORKER_ID } from "../../agent/router/process/haproxy-process.ts";
 import type { HaproxyProcess } from "../../agent/router/types.ts";
 import { findHaproxy } from "../../native/index.ts";
-import { type ProcessFixture, occupyPort, processFixture } from "./support/process-fixture.ts";
+import { occupyPort } from "./support/ports.ts";
+import { type ProcessFixture, processFixture } from "./support/process-fixture.ts";
 import { bundledHaproxyPath, hostHaproxyPath } from "./support/programs.ts";
 
 const { signal } = new AbortController();

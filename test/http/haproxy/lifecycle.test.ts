@@ -9,7 +9,7 @@ import { oldWorker } from "../../../agent/router/runtime/worker.ts";
 import { endpoint, route, routingTable } from "../../support/routing-table.ts";
 import { untilPasses } from "../../support/until-passes.ts";
 import { fakeTask } from "../support/fake-task.ts";
-import { occupyPort } from "../support/process-fixture.ts";
+import { occupyPort } from "../support/ports.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
 
 test("a crashed HAProxy comes back with the run-time changes, even without the daemon", async (t) => {

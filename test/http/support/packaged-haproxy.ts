@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { runProgram } from "../../cluster/support/program.ts";
-import { occupyPort, processFixture } from "./process-fixture.ts";
+import { freePort } from "./ports.ts";
+import { processFixture } from "./process-fixture.ts";
 
 const SERVICE = `core.register_service("hello", "http", function(applet)
   applet:set_status(200)
@@ -34,8 +34,7 @@ export async function checkPackagedHaproxy(t: TestContext, prefix: string): Prom
     stdio: "pipe",
   });
   writeFileSync(join(haproxy.directory, "hello.lua"), SERVICE);
-  const { port, server } = await occupyPort();
-  await once(server.close(), "close");
+  const port = await freePort();
   await configure("unused", [
     ...["global", "lua-load hello.lua"],
     ...["frontend tls", `bind 127.0.0.1:${port} ssl crt web.pem`, "http-request use-service lua.hello"],

@@ -4,13 +4,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Lab, nodeOf, switchNamespace } from "../../../deploy/lab/lab.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { makeCertificates } from "../../support/registry/certificates.ts";
+import { freePort } from "./ports.ts";
 import { pebblePath } from "./programs.ts";
 
 export interface PebbleOptions {
@@ -79,7 +79,8 @@ export async function startLabPebble(
 
 /** Every name resolves to 127.0.0.1. */
 export async function startLocalPebble(options: PebbleOptions & { readonly httpPort: number }): Promise<Pebble> {
-  return start({ enter: [], address: "127.0.0.1", target: "127.0.0.1", ports: await freePorts(3) }, options);
+  const ports = [await freePort(), await freePort(), await freePort()];
+  return start({ enter: [], address: "127.0.0.1", target: "127.0.0.1", ports }, options);
 }
 
 async function start(
@@ -141,12 +142,4 @@ async function start(
 async function end(child: ChildProcess): Promise<void> {
   child.stdin?.end();
   if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-}
-
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
 }

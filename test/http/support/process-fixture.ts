@@ -1,9 +1,7 @@
 // A supervised HAProxy on loopback, with a configuration that returns a fixed text.
 
-import { once } from "node:events";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { get } from "node:http";
-import { type AddressInfo, type Server, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -12,6 +10,7 @@ import { type HaproxyProcessOptions, openHaproxyProcess } from "../../../agent/r
 import type { HaproxyProcess } from "../../../agent/router/types.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { createLogger } from "../../../proto/base/log.ts";
+import { freePort } from "./ports.ts";
 import { haproxyPath } from "./programs.ts";
 
 export interface ProcessFixture {
@@ -40,9 +39,7 @@ export async function processFixture(
     await haproxy.stop(AbortSignal.abort());
     await rm(dir, { recursive: true });
   });
-  const probe = await occupyPort();
-  await once(probe.server.close(), "close");
-  const { port } = probe;
+  const port = await freePort();
   await mkdir(haproxy.directory, { recursive: true });
   const configure: ProcessFixture["configure"] = (body, lines = []) =>
     writeFile(
@@ -60,10 +57,4 @@ export async function processFixture(
       get(request, (response) => resolve(text(response))).on("error", reject);
     });
   return { haproxy, port, reopen, configure, fetch };
-}
-
-export async function occupyPort(): Promise<{ readonly server: Server; readonly port: number }> {
-  const server = createServer().listen(0, "127.0.0.1").unref();
-  await once(server, "listening");
-  return { server, port: (server.address() as AddressInfo).port };
 }

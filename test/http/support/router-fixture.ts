@@ -1,7 +1,6 @@
 // A router with a real HAProxy on loopback.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +17,7 @@ import type { CertificateEntry, RouterReport } from "../../../proto/gen/routes.t
 import { addLatencies } from "../../../proto/model/routes/latency.ts";
 import { type TableContent, certificateEntry, routingTable } from "../../support/routing-table.ts";
 import { type Answer, type RequestOptions, send } from "./http-client.ts";
-import { occupyPort } from "./process-fixture.ts";
+import { freePort } from "./ports.ts";
 import { haproxyPath } from "./programs.ts";
 
 const WAIT_MS_MAX = 30_000;
@@ -41,9 +40,7 @@ export class RouterFixture {
 
   static async open(t: TestContext): Promise<RouterFixture> {
     const runDir = await mkdtemp(join(tmpdir(), "tsswarm-router-"));
-    const [http, https] = [await occupyPort(), await occupyPort()];
-    for (const { server } of [http, https]) await once(server.close(), "close");
-    const fixture = new RouterFixture(runDir, { httpPort: http.port, httpsPort: https.port });
+    const fixture = new RouterFixture(runDir, { httpPort: await freePort(), httpsPort: await freePort() });
     t.after(async () => {
       await fixture.router.stop({ remove: true }, AbortSignal.abort());
       await rm(runDir, { recursive: true });
