@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { ClusterSpec, Mount, Mount_Type, ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
+import { TunnelSupport } from "../../proto/gen/tunnel.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
   type NormalizedServiceSpec,
@@ -89,6 +90,14 @@ export class VolumeCluster extends FakeCluster {
     for (const task of this.view.tasks.byNode(id)) this.#lost.add(task.id);
     this.setState(id, NodeStatus_State.DOWN);
     this.changeNode(id, (node) => ({ ...node, status: { ...node.status, hostAnswers } }));
+  }
+
+  moveBehindNat(id: string): void {
+    this.changeNode(id, (node) => ({
+      ...node,
+      description: { ...node.description, tunnel: TunnelSupport.create({ ownAddrs: ["192.168.1.2"] }) },
+      status: { ...node.status, addr: "203.0.113.1" },
+    }));
   }
 
   bringBack(id: string): void {

@@ -161,6 +161,16 @@ test("a forced failover replaces the task at once, and the returning node become
   assert.deepEqual([statuses.sort(), healthOf(cluster)], [["a replica", "b home"], ["ok"]]);
 });
 
+test("a failover warns that a host behind NAT may be up", () => {
+  const cluster = running();
+  cluster.lose("a", true);
+  cluster.moveBehindNat("a");
+  cluster.settle();
+  assert.deepEqual(cluster.failover("data", { dryRun: true }).warnings, [
+    "the host of host-a may still be up behind NAT, with its containers running",
+  ]);
+});
+
 test("a reported exit needs no --force, but a forgotten or orphaned task does", () => {
   const exited = running();
   exited.report(exited.first("db"), TaskState.SHUTDOWN);

@@ -200,6 +200,15 @@ for (const [name, release] of Object.entries(RELEASES))
     assert.notEqual(cluster.first("db").nodeId, task.nodeId);
   });
 
+test("the reason for waiting does not claim that a host behind NAT responds", () => {
+  const cluster = new VolumeCluster();
+  const { nodeId } = cluster.start("db", [NFS]);
+  cluster.lose(nodeId, true);
+  cluster.moveBehindNat(nodeId);
+  cluster.settle();
+  assert.match(cluster.reasonOf("db"), /whose host may be up behind NAT .*"tsswarm node drain --force host-."/);
+});
+
 test("a task on shared storage is kept when its daemon returns, and under empty it is not waited for", () => {
   const cluster = new VolumeCluster();
   const task = cluster.start("db", [NFS]);
