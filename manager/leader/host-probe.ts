@@ -18,10 +18,10 @@ export function tcpHostProbe(clock: Clock, ping?: TunnelPing): HostProbe {
   const direct = directProbe(clock);
   return async (host, options) => {
     const { behindNat, signal, timeoutMs } = options;
-    if (behindNat === undefined) return direct(host, options);
-    const pinged = ping?.(behindNat.nodeId, timeoutMs);
-    if (pinged !== undefined) return (await abortable(pinged, signal)) ? "answered" : "silent";
-    return behindNat.isShared ? "silent" : direct(host, options);
+    const pinged = behindNat && ping?.(behindNat.nodeId, timeoutMs);
+    // Without a tunnel the router's response counts, because the host behind it may still be writing to shared storage.
+    if (pinged === undefined) return direct(host, options);
+    return (await abortable(pinged, signal)) ? "answered" : "silent";
   };
 }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labNodePaths, siteNamespace } from "../../deploy/lab/lab.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { sharesRouter } from "../../proto/model/network/nat.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
@@ -16,6 +17,45 @@ async function onRouter(site: string, ...words: readonly string[]): Promise<void
   const ran = await runProgram(["ip", "netns", "exec", siteNamespace(lab.lab.name, site), ...words]);
   assert.equal(ran.code, 0, ran.stderr);
 }
+
+function untilDown(name: string, hostAnswers: true | undefined): Promise<unknown> {
+  return lab.until((view) =>
+    view
+      .nodes()
+      .find(
+        ({ description, status }) =>
+          description.hostname === name && status.state === NodeStatus_State.DOWN && status.hostAnswers === hostAnswers,
+      ),
+  );
+}
+
+async function assertHostStaysUp(name: string): Promise<void> {
+  await untilDown(name, true);
+  // The leader would have given up on an unresponsive host by now.
+  await new Promise((resolve) => setTimeout(resolve, 7_000));
+  await untilDown(name, true);
+}
+
+async function bringBack(name: string): Promise<void> {
+  await lab.start(name);
+  await lab.until((view) =>
+    view
+      .nodes()
+      .find(({ description, status }) => description.hostname === name && status.state === NodeStatus_State.READY),
+  );
+}
+
+test("without a tunnel, a host that shares its router counts as up while its daemon is down", async () => {
+  // The nodes' own addresses are stored only once a feature has raised the format level.
+  await lab.run("swarm", "update", "--encrypt-data-path");
+  await lab.run("swarm", "update", "--encrypt-data-path=false");
+  await lab.until((view) =>
+    view.nodes().find((node) => node.description.hostname === "w3" && sharesRouter(node, view.nodes())),
+  );
+  await lab.kill("w3");
+  await assertHostStaysUp("w3");
+  await bringBack("w3");
+});
 
 test("paths survive a restart of the daemon", async () => {
   await lab.run("swarm", "update", "--encrypt-data-path");
@@ -78,24 +118,6 @@ test("a site whose public address changes is reached again", async () => {
   await lab.until((view) => view.nodes().find(({ status }) => status.addr === "203.0.113.222"));
 });
 
-function untilDown(name: string, hostAnswers: true | undefined): Promise<unknown> {
-  return lab.until((view) =>
-    view
-      .nodes()
-      .find(
-        ({ description, status }) =>
-          description.hostname === name && status.state === NodeStatus_State.DOWN && status.hostAnswers === hostAnswers,
-      ),
-  );
-}
-
-async function assertHostStaysUp(name: string): Promise<void> {
-  await untilDown(name, true);
-  // The leader would have given up on an unresponsive host by now.
-  await new Promise((resolve) => setTimeout(resolve, 7_000));
-  await untilDown(name, true);
-}
-
 test("a worker's host counts as up while it responds, and not because its router does", async () => {
   await lab.kill("w2");
   await assertHostStaysUp("w2");
@@ -110,10 +132,5 @@ test("a worker's host still counts as up when its daemon has missed the leader's
   assert.equal(code, 1);
   assert.match(stderr, /w3/);
   await assertHostStaysUp("w3");
-  await lab.start("w3");
-  await lab.until((view) =>
-    view
-      .nodes()
-      .find(({ description, status }) => description.hostname === "w3" && status.state === NodeStatus_State.READY),
-  );
+  await bringBack("w3");
 });

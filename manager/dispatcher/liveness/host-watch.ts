@@ -19,8 +19,6 @@ export type HostProbe = (
 /** A node whose address may be a router's, which responds whether or not the node does. */
 export interface NatHost {
   readonly nodeId: string;
-  /** Whether the address is certainly a router's. Otherwise it may be translated 1:1. */
-  readonly isShared: boolean;
 }
 
 export interface HostWatchOptions {

@@ -2,9 +2,8 @@
 // does not follow changes to that. Failed probes would then start a second writer next to its running containers.
 
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
-import { isBehindNat, sharesRouter } from "../../../proto/model/network/nat.ts";
+import { isBehindNat } from "../../../proto/model/network/nat.ts";
 import { usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
-import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { Store } from "../../store/store.ts";
 import type { NatHost } from "./host-watch.ts";
 
@@ -21,12 +20,11 @@ export class NatHosts {
 
   /** Returns undefined unless the node is behind NAT. */
   get(nodeId: string): NatHost | undefined {
-    const node = this.#node(nodeId);
-    return node && { nodeId, isShared: sharesRouter(node, this.#store.view().nodes.all()) };
+    return this.#isBehindNat(nodeId) ? { nodeId } : undefined;
   }
 
   beat(nodeId: string): void {
-    if (this.#node(nodeId) !== undefined) this.#known.set(nodeId, this.#ownEnd());
+    if (this.#isBehindNat(nodeId)) this.#known.set(nodeId, this.#ownEnd());
   }
 
   forget(nodeId: string): void {
@@ -35,12 +33,12 @@ export class NatHosts {
 
   /** Whether failed probes would show that the host is gone. A new leader cannot tell which of its keys a node has. */
   canProbe(nodeId: string): boolean {
-    return this.#node(nodeId) === undefined || this.#known.get(nodeId) === this.#ownEnd();
+    return !this.#isBehindNat(nodeId) || this.#known.get(nodeId) === this.#ownEnd();
   }
 
-  #node(nodeId: string): NormalizedNode | undefined {
+  #isBehindNat(nodeId: string): boolean {
     const node = this.#store.view().nodes.get(nodeId);
-    return node !== undefined && isBehindNat(node) ? node : undefined;
+    return node !== undefined && isBehindNat(node);
   }
 
   /** The leader's key and port, or undefined without a tunnel. */

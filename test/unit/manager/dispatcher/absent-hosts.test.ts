@@ -32,7 +32,7 @@ class World {
       nodeId: id,
       addr: id,
       isManager: id.startsWith("m"),
-      behindNat: id.startsWith("n") ? { nodeId: id, isShared: false } : undefined,
+      behindNat: id.startsWith("n") ? { nodeId: id } : undefined,
     }));
     this.running = probeAbsentHosts(hosts, options, new AbortController().signal);
   }
