@@ -13,10 +13,12 @@ export interface NetworkTable {
   readonly services: ReadonlyMap<string, ServiceEntry>;
   /** Keyed by task ID. */
   readonly endpoints: ReadonlyMap<string, EndpointEntry>;
+  /** Set until a leader's table replaces the one from disk, which may lack running tasks. Their interfaces must stay. */
+  readonly isFromDisk?: boolean;
 }
 
 /** IDs of the entries that changed since the last table. An ID that is missing from the table was removed. */
-export type TableChanges = { readonly [Kind in keyof NetworkTable]: ReadonlySet<string> };
+export type TableChanges = { readonly [Kind in Exclude<keyof NetworkTable, "isFromDisk">]: ReadonlySet<string> };
 
 /** A local container's network namespace and attachments. */
 export interface NetworkSandbox {

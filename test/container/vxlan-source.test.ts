@@ -65,7 +65,7 @@ function tests(): void {
         return {
           path: join(dir, "ingress"),
           start: () => kernel.follow(plan),
-          repair: () => kernel.repair(plan),
+          repair: () => kernel.repair(plan, { keepsUnknown: false }),
           remove: () => kernel.remove(),
         };
       },

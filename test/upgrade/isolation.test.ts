@@ -34,7 +34,9 @@ for (const [name, port] of Object.entries({ web: 8001, db: 8002 })) {
 
 test("an upgrade changes nothing, and doctor names the command", async () => {
   await assert.rejects(current("m1", ...OPT_IN), /--network-isolation needs tsswarm 0\.3\.0 or later/);
+  const before = await inside("db", "ip -4 -o address");
   await mixed.upgrade("m1");
+  assert.equal(await inside("db", "ip -4 -o address"), before);
   const db = await addressesOf("db");
   assert.deepEqual(Object.keys(db), ["eth0", "eth1", "ingress0"]);
   for (const name of ["eth0", "ingress0"]) await until(() => reachesDb(db[name]), name);

@@ -115,6 +115,7 @@ export class DirectNetworks implements NetworkComponent {
     );
     const used = new Set([...attached, ...directsOf(table, nodeId)]);
     if (used.size === 0) {
+      if (table.isFromDisk === true) return [];
       if (this.#isUsed) await this.#kernel.remove();
       this.#isUsed = false;
       return [];
@@ -124,7 +125,8 @@ export class DirectNetworks implements NetworkComponent {
     const plan = uplink === undefined ? EMPTY : planDirect(table, { used, nodeId, uplink });
     // Any other veth belongs to a container that exited while the daemon was down.
     const kept = new Set([...plan.own, ...this.#addresses()]);
-    for (const address of await this.#kernel.plugged()) if (!kept.has(address)) await this.#kernel.unplug(address);
+    if (table.isFromDisk !== true)
+      for (const address of await this.#kernel.plugged()) if (!kept.has(address)) await this.#kernel.unplug(address);
     return this.#kernel.follow(plan, uplink ?? NOWHERE);
   }
 

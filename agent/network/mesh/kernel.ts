@@ -98,8 +98,8 @@ export class MeshKernel {
     }
   }
 
-  /** Returns a description of each repair. */
-  async repair(plan: MeshPlan): Promise<string[]> {
+  /** Returns a description of each repair. With `keepsUnknown`, the veths of tasks that the plan lacks stay. */
+  async repair(plan: MeshPlan, { keepsUnknown }: { readonly keepsUnknown: boolean }): Promise<string[]> {
     const built = this.#built;
     if (built === undefined) {
       await this.#build(plan);
@@ -110,7 +110,8 @@ export class MeshKernel {
     if (found.length > 0) await this.#build(plan);
     const isLocal = (address: AddressPair): boolean => !this.#isElsewhere(plan, address);
     const known = new Set(plan.addresses.map(({ v4 }) => v4));
-    return [...found, ...(await this.#veths.repair({ mtu, isLocal, isKnown: ({ v4 }) => known.has(v4) }))];
+    const isKnown = ({ v4 }: AddressPair): boolean => keepsUnknown || known.has(v4);
+    return [...found, ...(await this.#veths.repair({ mtu, isLocal, isKnown }))];
   }
 
   async plug(veth: MeshVeth & { readonly pid: number }): Promise<void> {

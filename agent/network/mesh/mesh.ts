@@ -162,7 +162,7 @@ export class Mesh implements NetworkComponent {
     await this.#claimAgain();
     const routed = this.#withoutConflicts(plan);
     if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(routed);
-    const found = await this.#kernel.repair(routed);
+    const found = await this.#kernel.repair(routed, { keepsUnknown: table.isFromDisk === true });
     if (found.length > 0) await this.#options.counters?.repair();
     if ((await this.#firewall.pass()) > 0) found.push("the accept rules in the host's firewall");
     await this.#relay.serve(routed.ports);

@@ -134,6 +134,7 @@ export class Overlay implements NetworkComponent {
     const errors: unknown[] = [];
     for (const id of this.#kernels.keys()) {
       signal.throwIfAborted();
+      if (!used.has(id) && table.isFromDisk === true) continue;
       const network = table.networks.get(id);
       // One network's failure must not leave another unencrypted.
       const done = used.has(id) ? network && this.#update(network, table) : this.#remove(id);

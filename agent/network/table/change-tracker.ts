@@ -3,7 +3,7 @@
 
 import type { NetworkTable, TableChanges } from "../component.ts";
 
-type Value<Kind extends keyof NetworkTable> =
+type Value<Kind extends keyof TableChanges> =
   NetworkTable[Kind] extends ReadonlyMap<string, infer Entry> ? Entry : never;
 
 export const NO_CHANGES: TableChanges = {
@@ -21,7 +21,7 @@ export interface Difference<Entry> {
   readonly after: Entry | undefined;
 }
 
-export class ChangeTracker<Kind extends keyof NetworkTable> {
+export class ChangeTracker<Kind extends keyof TableChanges> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Value<Kind>>();
   /** The map seen in the last call. */

@@ -27,7 +27,7 @@ export interface RoutingRows {
   readonly certificate: ReadonlyMap<string, CertificateEntry>;
 }
 
-const TABLES: Readonly<Record<NetworkKind, keyof NetworkTable>> = {
+const TABLES: Readonly<Record<NetworkKind, keyof TableChanges>> = {
   network: "networks",
   node: "nodes",
   service: "services",
@@ -42,6 +42,7 @@ export class NetworkTableCopy implements NetworkTable {
   nodes: ReadonlyMap<string, NodeEntry> = new Map();
   services: ReadonlyMap<string, ServiceEntry> = new Map();
   endpoints: ReadonlyMap<string, EndpointEntry> = new Map();
+  isFromDisk = false;
   #rows: Rows = emptyRows();
   /** The changes received so far of a table that spans several messages. */
   #pending: readonly NetworkTableChange[] = [];
@@ -89,6 +90,7 @@ export class NetworkTableCopy implements NetworkTable {
     this.nodes = this.#rows.node;
     this.services = this.#rows.service;
     this.endpoints = this.#rows.endpoint;
+    this.isFromDisk = message.resultsIn === 0;
     return changed;
   }
 
