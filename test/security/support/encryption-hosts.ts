@@ -40,11 +40,13 @@ export interface Container {
 /** Nothing listens on it, so the kernel counts each datagram that arrives. */
 export const CLOSED_PORT = 9;
 const DATAGRAMS = 5;
+/** In immediate mode each packet takes 256 KiB of the buffer (`-B`, in KiB), so the default holds only a few. */
+const TCPDUMP = ["tcpdump", "-i", "any", "-n", "-U", "--immediate-mode", "-B", "262144", "-w", "-"];
 let captures = 0;
 
 /** Returns the text of all packets that cross the link during `work`. */
 export async function capture(hosts: Hosts, work: () => Promise<unknown>): Promise<string> {
-  const [program = "", ...args] = hosts.onLink(["tcpdump", "-i", "any", "-n", "-U", "--immediate-mode", "-w", "-"]);
+  const [program = "", ...args] = hosts.onLink(TCPDUMP);
   const tcpdump = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], timeout: BOUND_MS });
   const closed = once(tcpdump, "close");
   let [packets, messages] = ["", ""];
@@ -62,11 +64,12 @@ export async function capture(hosts: Hosts, work: () => Promise<unknown>): Promi
       await hosts.manager.sh(`echo ${last} > /dev/udp/${hosts.worker.address}/${CLOSED_PORT}`);
       return packets.includes(last) || undefined;
     });
-    return packets;
   } finally {
     tcpdump.kill();
     await closed;
   }
+  assert.match(messages, /^0 packets dropped by kernel$/m);
+  return packets;
 }
 
 /** Runs a script on the container's host, in the container's network namespace. */
