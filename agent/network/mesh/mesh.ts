@@ -84,6 +84,8 @@ export class Mesh implements NetworkComponent {
   readonly #concern = new MeshChangeFilter();
   /** Set while the last change has not been fully applied. */
   #isBehind = true;
+  /** Whether the kernel may still have a mesh that a previous daemon built. */
+  #mayBeInherited = true;
   #warnedOfSctp = false;
   /** If set, the mesh is never built, and only the tasks that need it fail. */
   #lacksEgressHook = false;
@@ -103,9 +105,7 @@ export class Mesh implements NetworkComponent {
     signal.throwIfAborted();
     this.#lacksEgressHook = await lacksEgressHook(this.#options.worker);
     if (this.#lacksEgressHook) this.#options.logger.warn(NO_EGRESS_HOOK);
-    const plan = this.#plan(table);
-    if (plan === undefined) await this.#kernel.remove();
-    await this.#follow(plan, table);
+    await this.#follow(this.#plan(table), table);
   }
 
   async attach(wiring: NetworkSandbox, table: NetworkTable, signal: AbortSignal): Promise<void> {
@@ -224,12 +224,8 @@ export class Mesh implements NetworkComponent {
     );
     if (plan === undefined) {
       const unbuilt = this.#lacksEgressHook ? planMesh(table, this.#options.nodeId) : undefined;
+      if (unbuilt !== undefined || table.isFromDisk !== true) await this.#remove();
       if (unbuilt !== undefined) await this.#filter.follow(unbuilt);
-      if (!this.#kernel.isBuilt) return;
-      await this.#claim([]);
-      await this.#relay.close();
-      await this.#firewall.withdraw();
-      await this.#kernel.remove();
       return;
     }
     const wasBuilt = this.#kernel.isBuilt;
@@ -238,6 +234,15 @@ export class Mesh implements NetworkComponent {
     await this.#kernel.follow(routed);
     if (!wasBuilt) await this.#firewall.pass();
     await this.#relay.serve(routed.ports);
+  }
+
+  async #remove(): Promise<void> {
+    if (!this.#kernel.isBuilt && !this.#mayBeInherited) return;
+    await this.#claim([]);
+    await this.#relay.close();
+    await this.#firewall.withdraw();
+    await this.#kernel.remove();
+    this.#mayBeInherited = false;
   }
 
   /**

@@ -54,6 +54,8 @@ export class Overlay implements NetworkComponent {
   readonly #attached: Map<string, NetworkSandbox> = new Map();
   readonly #checked = new RoundRobinBatches(this.#attached);
   readonly #plans: OverlayPlanner;
+  /** While set, a network may have containers that are not attached yet. */
+  #isTableFromDisk = false;
 
   constructor(options: OverlayOptions) {
     this.#options = options;
@@ -91,7 +93,7 @@ export class Overlay implements NetworkComponent {
       signal.throwIfAborted();
       const { id } = attachment.network;
       const device = deviceOf(attachment);
-      if (!used.has(id)) await this.#remove(id);
+      if (!used.has(id) && !this.#isTableFromDisk) await this.#remove(id);
       else if (device !== undefined) await this.#kernels.get(id)?.unplug(device);
     }
   }
@@ -132,9 +134,10 @@ export class Overlay implements NetworkComponent {
   async #follow(table: NetworkTable, signal: AbortSignal): Promise<void> {
     const used = new Set([...this.#used(), ...this.#plans.used()]);
     const errors: unknown[] = [];
+    this.#isTableFromDisk = table.isFromDisk === true;
     for (const id of this.#kernels.keys()) {
       signal.throwIfAborted();
-      if (!used.has(id) && table.isFromDisk === true) continue;
+      if (!used.has(id) && this.#isTableFromDisk) continue;
       const network = table.networks.get(id);
       // One network's failure must not leave another unencrypted.
       const done = used.has(id) ? network && this.#update(network, table) : this.#remove(id);

@@ -112,14 +112,17 @@ export class WireguardTunnel implements TunnelAccess {
       this.#changedMs = this.#options.clock.monotonicMs();
       return true;
     };
+    const mayPredateTunnel = ({ isFromDisk, nodes }: NetworkTable): boolean =>
+      isFromDisk === true && tunnelAddressOf(nodes.get(nodeId)) === undefined;
     const apply = async (table: NetworkTable, changes: TableChanges, signal: AbortSignal): Promise<void> => {
-      if (take(table, changes)) await this.#follow(signal);
+      if (!mayPredateTunnel(table) && take(table, changes)) await this.#follow(signal);
     };
     return {
       name: "tunnel",
       start: (table, signal) => apply(table, NO_CHANGES, signal),
       apply,
-      repair: (table, signal) => {
+      repair: async (table, signal) => {
+        if (mayPredateTunnel(table)) return [];
         take(table, NO_CHANGES);
         return this.#follow(signal);
       },
