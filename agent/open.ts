@@ -231,6 +231,7 @@ export async function openAgentComponents(
   const tunnel = new WireguardTunnel({ ...networkOptions, worker: bridge.worker, runDir });
   const clusterNetworks: ClusterNetworks = new ClusterNetworks({
     ...networkOptions,
+    runDir,
     bridge,
     tunnel,
     onApplied: (table) => router.take(table),

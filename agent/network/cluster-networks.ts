@@ -33,6 +33,8 @@ import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 export interface ClusterNetworksOptions {
   /** `<state>/network`. */
   readonly dir: string;
+  /** Private to this daemon and cleared by a reboot. */
+  readonly runDir: string;
   readonly bridge: DefaultBridge;
   /** If absent, the node reports no support for encrypted networks. */
   readonly tunnel?: WireguardTunnel;
@@ -124,6 +126,12 @@ export class ClusterNetworks {
     this.#nodeId = self.nodeId;
     this.#listenAddr = self.listenAddr;
     this.#address = self;
+    if (this.#file.isOutdated()) {
+      this.#options.logger.warn(
+        "the saved network table is outdated; networks stay as they are until a manager is reachable",
+      );
+      return;
+    }
     const saved = await this.#file.read();
     if (saved !== undefined) await this.take(saved, signal);
   }
@@ -176,16 +184,16 @@ export class ClusterNetworks {
    */
   async take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined> {
     return this.#turn.run(async () => {
-      if (this.#table.wouldEncrypt(message)) await this.#file.discard();
+      await this.#file.discardIfEncrypting(message, this.#table);
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
       // The kernel comes first, because task starts and stops wait for it.
       const followed = await this.#components.follow(self, changes, signal).finally(() => {
-        if (message.resultsIn > 0) this.#file.note(this.#table, changes);
+        if (!this.#table.isFromDisk) this.#file.note(this.#table, changes);
       });
-      if (message.resultsIn > 0) this.#options.onApplied?.(this.#table);
+      if (!this.#table.isFromDisk) this.#options.onApplied?.(this.#table);
       if (message.complete) this.#listener?.onTable();
       this.#waiters.notify();
       return followed ? this.#table.sequence : undefined;
@@ -229,8 +237,14 @@ export class ClusterNetworks {
     await this.#turn.run(() => this.#components.restoreRoutes(containerId, signal), signal);
   }
 
-  /** Adopts a container from a previous daemon. The default bridge restores its own state. */
+  /**
+   * Adopts a container from a previous daemon. Waits for its networks until it is detached, because managers can be
+   * down for any time. The default bridge restores its own state.
+   */
   async resume(request: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
+    const ids = request.network.networks.map(({ networkId }) => networkId);
+    const isReady = (): boolean => ids.length === 0 || this.#knows(ids);
+    if (!(await this.#waiters.untilCancelled(request.containerId, isReady, signal))) return;
     if (!(await this.#enter(request, signal))) return;
     this.#note(request.containerId, request.network);
     await this.#attachNetworks(request, "as found", signal);
@@ -250,6 +264,7 @@ export class ClusterNetworks {
   }
 
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
+    this.#waiters.cancel(containerId);
     this.#withdrawals.forget(this.#components.attached.get(containerId)?.taskId ?? "");
     this.#reachable.delete(containerId);
     this.#running.delete(containerId);
@@ -415,11 +430,13 @@ export class ClusterNetworks {
     }, signal);
   }
 
+  #knows(networkIds: readonly string[]): boolean {
+    return this.#components.self !== undefined && networkIds.every((id) => this.#table.networks.has(id));
+  }
+
   /** A task can be assigned before its networks arrive. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
-    const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
-    const isKnown = (): true | undefined =>
-      (missing() === undefined && this.#components.self !== undefined) || undefined;
+    const isKnown = (): true | undefined => this.#knows(networkIds) || undefined;
     await this.#waiters.until(isKnown, "waiting for the task's networks from a manager", signal);
   }
 

@@ -5,7 +5,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
 /** The pause between comparisons. */
-const REPAIR_MS = 10_000;
+export const REPAIR_MS = 10_000;
 
 /** Calls `repair` until the returned function is called. Failures are logged. */
 export function repairPeriodically(

@@ -1,9 +1,9 @@
 // Saves the network table to disk, so that a daemon that starts while no manager is reachable can use it, as can the
 // DNS stand-in after a crash. Changes are appended at once: concatenated protobuf messages decode as one. The file is
-// rewritten at most every two seconds. A stale table is better than none, and the next session replaces it.
+// rewritten at most every two seconds.
 
 import { existsSync } from "node:fs";
-import { appendFile, mkdir, readFile, rm } from "node:fs/promises";
+import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
@@ -14,6 +14,8 @@ import type { TableChanges } from "../component.ts";
 import type { NetworkTableCopy } from "./table.ts";
 
 const FILE = "table";
+/** An empty file in the run directory, which stays writable when the disk is full or read-only. */
+const OUTDATED_MARKER = "network-table-outdated";
 const WRITE_EVERY_MS = 2_000;
 /** Further changes are saved only by the rewrite. */
 const UNWRITTEN_MAX = 1_000;
@@ -28,6 +30,8 @@ const DOWNGRADE_GUARD = Buffer.from([0x22, 0x01, 0x7f]);
 export interface TableFileOptions {
   /** `<state>/network`. */
   readonly dir: string;
+  /** Cleared by a reboot, like the kernel's networks. */
+  readonly runDir: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -65,6 +69,11 @@ export class TableFile {
     return existsSync(join(this.#options.dir, FILE));
   }
 
+  /** Whether saving has failed. Applying the file would then undo newer routes, filters and encryption. */
+  isOutdated(): boolean {
+    return existsSync(join(this.#options.runDir, OUTDATED_MARKER));
+  }
+
   async remove(): Promise<void> {
     await this.flush();
     this.#isIntact = this.#hasNoted = false;
@@ -72,12 +81,17 @@ export class TableFile {
   }
 
   /**
-   * Call this before encrypting a network that the file may list as plain. Writes are not synced and can fail, and a
-   * daemon that started from such a file would send in clear again. Without one, it leaves the kernel as it is.
+   * Deletes the file if it may list a network as plain that the message encrypts. Call this before `table` takes the
+   * message. Writes are not synced and can fail, and a daemon that started from such a file would send in clear again.
+   * Without one, it leaves the kernel as it is.
    */
-  async discard(): Promise<void> {
+  async discardIfEncrypting({ changes }: NetworkTableMessage, table: NetworkTableCopy): Promise<void> {
     const { dir, logger } = this.#options;
-    if (!this.exists()) return;
+    const mayBePlain = (id: string): boolean => table.networks.get(id)?.encrypted === false || this.isOutdated();
+    const isEncrypting = changes.some(
+      ({ item }) => item?.$case === "network" && item.value.encrypted && mayBePlain(item.value.id),
+    );
+    if (!isEncrypting || !this.exists()) return;
     try {
       await this.remove();
       await syncDirectory(dir);
@@ -85,6 +99,7 @@ export class TableFile {
       logger.error("failed to delete the saved network table, which has unencrypted networks", {
         error: errorText(error),
       });
+      await this.#markOutdated();
     }
   }
 
@@ -115,14 +130,14 @@ export class TableFile {
   async #append(): Promise<void> {
     const bytes = Buffer.concat(this.#unwritten.splice(0));
     // The rewrite that follows reports any problem with the disk.
-    if (this.#isIntact) await appendFile(join(this.#options.dir, FILE), bytes).catch(() => (this.#isIntact = false));
+    if (this.#isIntact) await appendFile(join(this.#options.dir, FILE), bytes).catch(() => this.#markOutdated());
   }
 
   async #write(): Promise<void> {
     const encode = this.#encode;
     this.#encode = undefined;
     if (encode === undefined) return;
-    const { dir, logger } = this.#options;
+    const { dir, logger, runDir } = this.#options;
     const path = join(dir, FILE);
     this.#isIntact = false;
     try {
@@ -130,10 +145,20 @@ export class TableFile {
       // The table includes them.
       this.#unwritten.length = 0;
       await writeAtomic(path, encode(), { sync: false, mode: 0o666 });
+      await rm(join(runDir, OUTDATED_MARKER), { force: true });
       this.#isIntact = true;
     } catch (error) {
       logger.warn("failed to save the network table", { error: errorText(error) });
+      await this.#markOutdated();
     }
+  }
+
+  async #markOutdated(): Promise<void> {
+    const { logger, runDir } = this.#options;
+    this.#isIntact = false;
+    await writeFile(join(runDir, OUTDATED_MARKER), "").catch((error: unknown) => {
+      logger.error("failed to mark the saved network table as outdated", { error: errorText(error) });
+    });
   }
 }
 

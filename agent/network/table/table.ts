@@ -94,14 +94,6 @@ export class NetworkTableCopy implements NetworkTable {
     return changed;
   }
 
-  /** Whether the message turns encryption on for a network that this table has as a plain one. */
-  wouldEncrypt({ changes }: NetworkTableMessage): boolean {
-    return changes.some(
-      ({ item }) =>
-        item?.$case === "network" && item.value.encrypted && this.networks.get(item.value.id)?.encrypted === false,
-    );
-  }
-
   /** Encodes the whole table as one message, for saving to disk. */
   encode(): Uint8Array {
     const changes = NETWORK_KINDS.flatMap((kind) =>

@@ -112,7 +112,7 @@ for (const { commit: release, level } of RELEASES) {
       [reserved.size, own?.address, own?.ports[0]?.publishedPort],
       [services.length - 1, "172.30.0.2", 8081],
     );
-    const message = await new TableFile({ dir, clock, logger }).read();
+    const message = await new TableFile({ dir, runDir: dir, clock, logger }).read();
     assert.ok(message !== undefined);
     const table = new NetworkTableCopy();
     table.take(message);

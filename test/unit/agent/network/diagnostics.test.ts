@@ -26,6 +26,7 @@ test("a tunnel that is being rebuilt is reported once it is ready, and not as mi
   };
   const node = new ClusterNetworks({
     dir: "/nonexistent",
+    runDir: "/nonexistent",
     bridge: { worker, stop: done } as unknown as DefaultBridge,
     components: () => [{ name: "mesh", start, stop: done, tunnel: () => tunnel }],
     clock: new ManualClock(),

@@ -39,7 +39,14 @@ async function openNode(t: TestContext) {
   };
   const isolation = new Isolation({ worker, nodeId: "n1", bridgeSubnets: { v4: "10.57.240.0/20", v6: undefined } });
   const components = () => [isolation, overlay];
-  const node = new ClusterNetworks({ dir: "/nonexistent", bridge, components, clock, logger: silentLogger });
+  const node = new ClusterNetworks({
+    dir: "/nonexistent",
+    runDir: "/nonexistent",
+    bridge,
+    components,
+    clock,
+    logger: silentLogger,
+  });
   t.after(() => node.stop({ remove: false }, signal));
   await node.start(signal);
   await node.join({ nodeId: "n1", listenAddr: "", advertised: "192.0.2.1", dataPathAddr: "" }, signal);

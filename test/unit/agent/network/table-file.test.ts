@@ -1,7 +1,7 @@
 // Tests that the saved network table has each change without waiting for the next rewrite.
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import type { DefaultBridge } from "../../../../agent/network/bridge/default-bridge.ts";
@@ -17,7 +17,7 @@ test("changes are saved at once, and a torn append loses only itself", async (t)
   const dir = mkdtempSync(`${tmpdir()}/table-`);
   t.after(() => rmSync(dir, { recursive: true }));
   const path = `${dir}/table`;
-  const file = new TableFile({ dir, clock: { ...systemClock, after: () => () => undefined }, logger });
+  const file = new TableFile({ dir, runDir: dir, clock: { ...systemClock, after: () => () => undefined }, logger });
   const table = new NetworkTableCopy();
   const size = () => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   const change = async (action: Action, taskId: string) => {
@@ -49,7 +49,7 @@ test("changes are saved at once, and a torn append loses only itself", async (t)
 test("earlier releases cannot decode a table while it has an encrypted network", async (t) => {
   const dir = mkdtempSync(`${tmpdir()}/table-`);
   t.after(() => rmSync(dir, { recursive: true }));
-  const file = new TableFile({ dir, clock: { ...systemClock, after: () => () => undefined }, logger });
+  const file = new TableFile({ dir, runDir: dir, clock: { ...systemClock, after: () => () => undefined }, logger });
   const table = new NetworkTableCopy();
   const save = async (encrypted: boolean) => {
     const changes = [{ item: { $case: "network", value: { id: "n", encrypted } } } as const];
@@ -73,6 +73,7 @@ test("a daemon never restores a network as plain after it was encrypted, even if
     const clock = { ...systemClock, after: () => () => undefined };
     const node = new ClusterNetworks({
       dir,
+      runDir: dir,
       bridge: {} as unknown as DefaultBridge,
       components: () => [],
       clock,
@@ -92,5 +93,9 @@ test("a daemon never restores a network as plain after it was encrypted, even if
   assert.equal(await restoredAfter(false), false);
   // Writes fail from now on, as on a full disk.
   mkdirSync(`${dir}/table.tmp`);
+  assert.equal(await restoredAfter(false), undefined, "a table that could not be replaced is not restored");
   assert.equal(await restoredAfter(true), undefined);
+  assert.equal(existsSync(`${dir}/table`), false);
+  rmSync(`${dir}/table.tmp`, { recursive: true });
+  assert.equal(await restoredAfter(true), true);
 });
