@@ -16,7 +16,8 @@ const UP_MS_MAX = 180_000;
 const HEARTBEAT = "20s";
 /** Resolvers retry once, after 5 s. The daemon must have adopted its containers by then. */
 const RESOLVER_MS = 4_000;
-const HAND_OVERS_MAX = 5;
+/** At even odds, a node loses this many elections in about one run in a million. */
+const ELECTIONS_MAX = 20;
 
 export interface MixedLabOptions {
   readonly name: string;
@@ -89,13 +90,16 @@ export class MixedLab {
     return this.#swap(node, "current", { losesNames: false });
   }
 
-  /** Makes this node the leader in a two-manager lab. A restarted leader transfers leadership. */
+  /**
+   * Restarts the leader of a two-manager lab until this node leads. A leadership transfer is not enough: the new leader
+   * has no quorum during the restart and steps down, and either manager can win the next election.
+   */
   async lead(node: string): Promise<void> {
     const leader = async (): Promise<readonly string[]> => {
       const format = "{{.ManagerStatus}} {{.Hostname}} {{.EngineVersion}}";
       return /^Leader (\S+) (\S+)$/m.exec(await this.current(node, "node", "ls", "--format", format))?.slice(1) ?? [];
     };
-    for (let tries = 0; tries < HAND_OVERS_MAX; tries += 1) {
+    for (let tries = 0; tries < ELECTIONS_MAX; tries += 1) {
       const [name = node, version] = await leader();
       if (name === node && version !== undefined) return;
       if (version !== undefined) await this.#swap(name, version === this.from.version ? "earlier" : "current");
