@@ -56,7 +56,7 @@ const PACKAGES = {
     "procps",
     "e2fsprogs",
   ],
-  images: RUN,
+  images: TEST,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk"],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],

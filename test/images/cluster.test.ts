@@ -6,9 +6,9 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { addMachine } from "./support/add-machine.ts";
-import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
-import { openTestLab } from "./support/test-lab.ts";
+import { addMachine } from "../cluster/support/add-machine.ts";
+import { runningImage, startLabRegistry } from "../cluster/support/lab-registry.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
 
 const lab = await openTestLab({ name: "img", managers: 3, workers: 2 });
 const registry = await startLabRegistry(lab, { kind: "basic", username: "anna", password: "first", isPublic: false });

@@ -8,10 +8,10 @@ import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { switchNamespace } from "../../../deploy/lab/lab.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
-import { DEMO, NetworkProbes, answering, curl, urlOf } from "./network-probes.ts";
-import { type Ran, runProgram } from "./program.ts";
-import type { TestLab } from "./test-lab.ts";
-import { Traffic, untilUpdated } from "./traffic.ts";
+import { DEMO, NetworkProbes, answering, curl, urlOf } from "../../cluster/support/network-probes.ts";
+import { type Ran, runProgram } from "../../cluster/support/program.ts";
+import type { TestLab } from "../../cluster/support/test-lab.ts";
+import { Traffic, untilUpdated } from "../../cluster/support/traffic.ts";
 
 /** A client on the internet, to which nodes have only their default route. */
 const CLIENT = "198.51.100.7";

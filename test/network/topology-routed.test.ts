@@ -1,8 +1,8 @@
 // Nodes on two subnets. Their interfaces have an MTU of 1500, but the router between them passes only 1400 bytes.
 
 import { test } from "node:test";
-import { openTestLab } from "./support/test-lab.ts";
-import { eventually } from "./support/timeouts.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { topologySuite } from "./support/topology-suite.ts";
 
 const lab = await openTestLab({ name: "routed", workers: 2, topology: "routed" });

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTestLab } from "./support/test-lab.ts";
-import { eventually } from "./support/timeouts.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { topologySuite } from "./support/topology-suite.ts";
 
 const lab = await openTestLab({ name: "nat", managers: 2, workers: 1, topology: "nat" });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { openTestLab } from "./support/test-lab.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
 import { topologySuite } from "./support/topology-suite.ts";
 
 const lab = await openTestLab({ name: "two", workers: 2, topology: "two-interfaces" });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openTestLab } from "./support/test-lab.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
 import { topologySuite } from "./support/topology-suite.ts";
 
 const lab = await openTestLab({ name: "ptp", workers: 2, topology: "point-to-point" });

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { bound, eventually } from "./support/timeouts.ts";
-import { openTestLab } from "./support/test-lab.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
 
 const lab = await openTestLab({ name: "keep", workers: 2 });
 /** Nothing listens there. */

@@ -10,8 +10,8 @@ import { isInstalled } from "../../proto/base/installed.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { type SampleImage, referenceTo, sampleImage } from "../support/registry/sample-image.ts";
 import { timesSent } from "../support/registry/times-sent.ts";
-import { startLabRegistry } from "./support/lab-registry.ts";
-import { openTestLab } from "./support/test-lab.ts";
+import { startLabRegistry } from "../cluster/support/lab-registry.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
 
 const lab = await openTestLab({ name: "peers", workers: 4 });
 const NODES = lab.lab.nodes.length;
