@@ -38,8 +38,12 @@ export const HOST_DEAD_MS = 4_500;
 const WITNESS_MS = 2_000;
 /** Probe interval per host, as long as PACE_MS allows it. */
 const PERIOD_MS = 1_000;
-/** Minimum interval between round-robin probes, however many hosts there are. Each costs about half a millisecond. */
+/** Minimum interval between batches of round-robin probes. Each probe costs about half a millisecond. */
 const PACE_MS = 10;
+/** Batches grow to keep the interval per host below this, so that finding a dead host takes less than twice as long. */
+const PERIOD_MS_MAX = 3_500;
+/** Reached at 1,400 hosts. Beyond that, overdue heartbeats find most dead hosts first. */
+const BATCH_MAX = 4;
 /** Limit on concurrent probes. If more hosts than this are unresponsive at once, heartbeats decide. */
 const CONCURRENT_PROBES_MAX = 256;
 /** A probe that overruns its timeout by this much means that this process was stalled. */
@@ -123,7 +127,8 @@ export class HostWatch {
         for (;;) {
           while (this.#hosts.size === 0) await this.#added.wait(stop);
           await clock.sleep(Math.max(PERIOD_MS / this.#hosts.size, PACE_MS), stop);
-          this.#probeNext();
+          const batch = Math.min(BATCH_MAX, Math.ceil((this.#hosts.size * PACE_MS) / PERIOD_MS_MAX));
+          for (let count = 0; count < batch; count += 1) this.#probeNext();
           this.#probeOverdue();
         }
       });

@@ -12,6 +12,8 @@ export class NatHosts {
   readonly #ownNodeId: string;
   /** The leader's end of the tunnel at each node's last heartbeat. */
   readonly #known = new Map<string, string | undefined>();
+  /** Cached by the store's version, because it takes reading every network and is needed for each heartbeat. */
+  #use: { readonly version: number; readonly isUsed: boolean } | undefined;
 
   constructor(store: Store, ownNodeId: string) {
     this.#store = store;
@@ -44,7 +46,8 @@ export class NatHosts {
   /** The leader's key and port, or undefined without a tunnel. */
   #ownEnd(): string | undefined {
     const view = this.#store.view();
-    if (!usesTunnel(view)) return undefined;
+    if (this.#use?.version !== view.version) this.#use = { version: view.version, isUsed: usesTunnel(view) };
+    if (!this.#use.isUsed) return undefined;
     const key = view.nodes.get(this.#ownNodeId)?.description.tunnel?.publicKey ?? "";
     return `${key}:${tunnelPortOf(view.clusters.all()[0]?.spec)}`;
   }

@@ -89,14 +89,30 @@ test("probes a new host at once, so that its later silence is meaningful", async
   await w.finish();
 });
 
-test("five thousand hosts need at most a hundred probes a second", async () => {
+test("five thousand hosts need at most 400 probes a second", async () => {
   const w = world(Array.from({ length: 5_000 }, (_, index) => `host-${index}`));
   // Only one of the hosts that were added together is probed.
   assert.equal(w.asked.splice(0).length, 1);
   await w.clock.advance(1_000);
-  assert.ok(w.asked.length >= 95 && w.asked.length <= 100, `${w.asked.length}`);
+  assert.ok(w.asked.length >= 380 && w.asked.length <= 400, `${w.asked.length}`);
   assert.equal(new Set(w.asked).size, w.asked.length);
   await w.finish();
+});
+
+test("the last dead host among 1,000 is found in at most twice the time that it takes among 10", async () => {
+  const worstMs = async (length: number): Promise<number> => {
+    const w = world(Array.from({ length }, (_, index) => `host-${index}`));
+    await until(w.clock, () => new Set(w.asked).size === length);
+    // The host that was just probed waits longest for its next probe.
+    const host = w.asked.at(-1) ?? "";
+    w.alive.delete(host);
+    const ms = await until(w.clock, () => w.dead.length > 0);
+    assert.deepEqual(w.dead, [host]);
+    await w.finish();
+    return ms;
+  };
+  const [small, large] = [await worstMs(10), await worstMs(1_000)];
+  assert.ok(large <= 2 * small, `${large} ms, and ${small} ms among 10`);
 });
 
 test("a host that never replied is not declared dead", async () => {
@@ -157,6 +173,7 @@ test("probes a disconnected node at once, and an overdue one soon", async () => 
   await settled();
   w.watch.markSeen("host-800", 500);
   await w.clock.advance(1_700);
+  assert.ok(!w.asked.includes("host-799"), "it is not their turn");
   assert.ok(w.asked.includes("host-800"));
   await w.finish();
 });
