@@ -1,6 +1,7 @@
 // Allocates the subnets, gateways and VNI of a new network. Unspecified subnets come from the cluster's pools and avoid
 // other networks and the nodes' own routes.
 
+import { cached } from "../../proto/base/cached.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
@@ -35,6 +36,9 @@ export interface SubnetHolder {
   readonly name: string;
 }
 
+/** Parsed subnets. The store replaces an object when it changes. */
+const HOLDERS = new WeakMap<NormalizedNetwork | NormalizedNode, readonly SubnetHolder[]>();
+
 export type SubnetAllocation = Pick<Network, "ipam" | "vni">;
 
 /**
@@ -42,18 +46,20 @@ export type SubnetAllocation = Pick<Network, "ipam" | "vni">;
  */
 export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly SubnetHolder[] {
   const networks = networkHolders(view);
-  const ours = new Set(networks.map(({ range }) => printCidr(range)));
+  const ours = byAddress(networks);
   return [
     ...networks,
     ...view.nodes
       .all()
-      .flatMap((node) => routes(node))
-      .filter(({ range }) => !ours.has(printCidr(range))),
+      .flatMap((node) => cached(HOLDERS, node, () => routes(node)))
+      .filter(
+        ({ range }) => ours.get(range.address)?.bits !== range.bits || ours.get(range.address)?.prefix !== range.prefix,
+      ),
   ];
 }
 
 export function networkHolders(view: Pick<ReadTx, "networks">): readonly SubnetHolder[] {
-  return view.networks.all().flatMap((network) => holdings(network));
+  return view.networks.all().flatMap((network) => cached(HOLDERS, network, () => holdings(network)));
 }
 
 /**
@@ -84,8 +90,16 @@ export function poolsOf(view: Pick<ReadTx, "clusters">): readonly AddressPool[] 
 
 /** Returns the first candidate that overlaps no holder. */
 export function firstFree(candidates: Iterable<IpRange>, holders: readonly SubnetHolder[]): IpRange | undefined {
-  for (const range of candidates) if (!holders.some((holder) => overlaps(holder.range, range))) return range;
+  // Most taken candidates begin where a holder does, which spares the search through all holders.
+  const taken = byAddress(holders);
+  for (const range of candidates)
+    if (taken.get(range.address)?.bits !== range.bits && !holders.some((holder) => overlaps(holder.range, range)))
+      return range;
   return undefined;
+}
+
+function byAddress(holders: readonly SubnetHolder[]): ReadonlyMap<bigint, IpRange> {
+  return new Map(holders.map(({ range }) => [range.address, range]));
 }
 
 function bitsOf({ subnet }: IpamConfig): number {

@@ -129,6 +129,8 @@ interface Types {
       readonly byService: string;
       /** Unassigned tasks have the key "". */
       readonly byNode: string;
+      /** By the networks on which the task has addresses. */
+      readonly byNetwork: string;
       /** Accepts a slot name, or its key, which is cheaper if the caller already has it. */
       readonly bySlot: SlotName | string;
     };
@@ -293,6 +295,11 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {
       byService: by(({ serviceId }) => serviceId),
       byNode: by(({ nodeId }) => nodeId),
+      byNetwork: {
+        keyOf: ({ networks }) => networks.map(({ networkId }) => networkId),
+        isSame: (a, { b }) => a.networks === b.networks,
+        requestedKey: (networkId) => networkId,
+      },
       bySlot: {
         keyOf: slotKey,
         isSame: isSameSlot,

@@ -22,7 +22,7 @@ export function servicesOn(view: ReadTx, network: NormalizedNetwork): readonly N
 
 /** Returns the attached tasks that have not exited and the standalone containers, sorted by name. */
 export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
-  const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
+  const found = view.tasks.byNetwork(networkId).flatMap((task): readonly NetworkTask[] => {
     const addresses = addressesOn(task, networkId);
     if (addresses === undefined) return [];
     const { id, nodeId, serviceId } = task;
@@ -63,12 +63,11 @@ function mayNeedAgain(view: ReadTx, service: NormalizedService, networkId: strin
 export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
   const addresses = [
     ...networkTasks(view, network.id).flatMap((task) => task.addresses),
-    ...view.services
-      .all()
-      .flatMap(({ endpoint }) => endpoint?.virtualAddresses ?? [])
-      .flatMap(({ address, networkId }) => (networkId === network.id ? [address] : [])),
     ...(network.spec.ingress ? view.nodes.all().flatMap((node) => node.ingressAddresses) : []),
   ];
+  for (const { endpoint } of view.services.all())
+    for (const { address, networkId } of endpoint?.virtualAddresses ?? [])
+      if (networkId === network.id) addresses.push(address);
   return network.ipam.map((config) => {
     const span = spanOf(config);
     const used = addresses.filter((address) => offsetOf(span, address) !== undefined).length;
@@ -76,9 +75,10 @@ export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
   });
 }
 
-/** Returns a warning for each nearly full subnet. Skips counting if the whole cluster would fit. */
+/** Returns a warning for each nearly full subnet. Skips counting if all possible holders would fit. */
 export function usageWarnings(view: ReadTx, network: NormalizedNetwork): string[] {
-  const holders = view.tasks.count() + view.services.count() + view.nodes.count() + view.attachments.count();
+  const holders =
+    view.tasks.byNetwork(network.id).length + view.services.count() + view.nodes.count() + view.attachments.count();
   if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
   return usageOf(view, network).flatMap(({ subnet, total, used }) => {
     if (used * 100 < total * NEARLY_FULL) return [];

@@ -27,6 +27,7 @@ function withoutKept(tx: WriteTx): WriteTx {
     all: () => shown(tx.tasks.all()),
     byService: (id) => shown(tx.tasks.byService(id)),
     byNode: (id) => shown(tx.tasks.byNode(id)),
+    byNetwork: (id) => shown(tx.tasks.byNetwork(id)),
     bySlot: (slot) => shown(tx.tasks.bySlot(slot)),
   };
   // Inherit instead of copying, because a transaction's counters are getters.
