@@ -4,7 +4,7 @@ import { NodeCaService } from "../../proto/gen/ca.ts";
 import { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { DispatcherService } from "../../proto/gen/dispatcher.ts";
-import { NetworksService } from "../../proto/gen/networks.ts";
+import { CachingNetworksService } from "../dispatcher/network/encoding.ts";
 import { RaftMembershipService } from "../../proto/gen/raft.ts";
 import { RoutersService } from "../../proto/gen/routes.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -86,7 +86,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     register(server) {
       server.add(ControlService, control, ACCESS.control);
       server.add(DispatcherService, dispatcher, ACCESS.dispatcher);
-      server.add(NetworksService, networks, ACCESS.networks);
+      server.add(CachingNetworksService, networks, ACCESS.networks);
       server.add(RoutersService, routers, ACCESS.routers);
       server.add(ImageSourcesService, imageSources, ACCESS.imageSources);
       server.add(NodeCaService, { ...nodeCa, getRootCaCertificate }, ACCESS.nodeCa);

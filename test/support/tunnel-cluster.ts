@@ -84,7 +84,11 @@ export class TunnelCluster {
     this.#sessionIds.set(nodeId, sessionId);
     this.#follow({ [Symbol.asyncIterator]: () => session }, () => undefined);
     const table = new NetworkTableCopy();
-    this.#follow(networkHandlers.table({ sessionId }, context), (message) => table.take(message));
+    this.#follow(networkHandlers.table({ sessionId }, context), (message) => {
+      table.take(message);
+      // The leader holds messages back from a node that is behind. The last one is left for the test to acknowledge.
+      void networkHandlers.acknowledge({ sessionId, sequence: message.appliesTo, programPorts: [] }, context);
+    });
     await this.settle();
     const acknowledge = (tunnelError?: string): Promise<unknown> =>
       networkHandlers.acknowledge({ sessionId, sequence: table.sequence, programPorts: [], tunnelError }, context);

@@ -59,7 +59,7 @@ export class NetworkCatalog {
   /** The ids of nodes that do not know encryption. A node that changes its version opens a new stream. */
   readonly #olderNodes = new Set<string>();
   /** Entries are built on demand and cached until they change. */
-  readonly #entries = new Map<EntryKey, Entry | undefined>();
+  readonly #entries = new Map<EntryKey, Entry>();
   #path: PathMtu;
   /** By node id. */
   #tunnels: ReadonlyMap<string, TunnelEntry>;
@@ -75,8 +75,15 @@ export class NetworkCatalog {
     for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
   }
 
-  /** Updates the indexes for one change, which the view already reflects. */
-  observe(event: StoreEvent): readonly TableInvalidation[] {
+  /** Updates the indexes for one commit, which the view already reflects. */
+  observe(events: readonly StoreEvent[]): readonly TableInvalidation[] {
+    // These read every node, so they run once for each commit.
+    const path = events.some(({ kind }) => kind === "node") ? this.#observePath() : [];
+    const tunnels = events.some(affectsTunnels) ? this.#observeTunnels() : [];
+    return [...path, ...tunnels, ...events.flatMap((event) => this.#observeEvent(event))];
+  }
+
+  #observeEvent(event: StoreEvent): readonly TableInvalidation[] {
     const { kind, object } = event;
     const gone = event.action === "remove";
     switch (kind) {
@@ -84,13 +91,10 @@ export class NetworkCatalog {
         if (object.spec.ingress) this.#ingress.add(object.id);
         const concerns = this.#touch([`network/${object.id}`], [object.id]);
         if (gone) this.#ingress.delete(object.id);
-        return [...concerns, ...this.#observeTunnels()];
+        return concerns;
       }
       case "cluster":
-        return [
-          ...this.#observeTunnels(),
-          ...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")]),
-        ];
+        return equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")];
       case "node":
         if (gone || knowsEncryption(object.description)) this.#olderNodes.delete(object.id);
         else this.#olderNodes.add(object.id);
@@ -105,8 +109,6 @@ export class NetworkCatalog {
       case "task": {
         const wasPlaced = this.#placed.has(object.id);
         const concerns = this.#observeTask(object.id, gone ? undefined : endpointLocation(event.object));
-        if (object.kept?.networks.some(({ encrypted }) => encrypted) === true)
-          return [...concerns, ...this.#observeTunnels()];
         if (wasPlaced === this.#placed.has(object.id)) return concerns;
         return [...concerns, ...this.#observeEarlierTask(event.object)];
       }
@@ -163,8 +165,19 @@ export class NetworkCatalog {
   /** Returns the entry, or undefined if the node does not need it. Returns the same object until the entry changes. */
   entryFor(nodeId: string, key: EntryKey): Entry | undefined {
     if (!this.#concerns(nodeId, key)) return undefined;
-    if (!this.#entries.has(key)) this.#entries.set(key, this.#make(key));
-    return this.#entries.get(key);
+    const cached = this.#entries.get(key);
+    if (cached !== undefined) return cached;
+    const entry = this.#make(key);
+    if (entry !== undefined) this.#entries.set(key, entry);
+    return entry;
+  }
+
+  /** Returns the nodes that need any of these services and endpoints. */
+  nodesFor(keys: readonly EntryKey[]): TableInvalidation["nodeIds"] {
+    const networkIds = keys
+      .map(parseEntryKey)
+      .flatMap(({ id, kind }) => (kind === "service" ? this.#reach(id) : (this.#placed.get(id)?.networkIds ?? [])));
+    return this.#nodesOn(networkIds);
   }
 
   #concerns(nodeId: string, key: EntryKey): boolean {
@@ -264,15 +277,21 @@ export class NetworkCatalog {
     return service === undefined || service.specVersion === specVersion ? [] : this.#observeService(serviceId, service);
   }
 
+  #observePath(): readonly TableInvalidation[] {
+    const before = this.#path;
+    this.#path = pathMtu(this.#view().nodes.all());
+    return equalValues(before, this.#path) ? [] : [this.#every("network")];
+  }
+
   #observeNode(nodeId: string): readonly TableInvalidation[] {
-    const { nodes } = this.#view();
-    const concerns = [this.#all([`node/${nodeId}`])];
-    const path = pathMtu(nodes.all());
-    if (!equalValues(path, this.#path)) {
-      this.#path = path;
-      concerns.push(this.#every("network"));
-    }
-    return [...concerns, ...this.#observeTunnels(), ...this.#touchEndpointsOn(nodeId)];
+    const key: EntryKey = `node/${nodeId}`;
+    return [...(this.#isUnchanged(key) ? [] : [this.#all([key])]), ...this.#touchEndpointsOn(nodeId)];
+  }
+
+  /** Most commits leave an entry as it is. Comparing it here spares doing so for each node that has it. */
+  #isUnchanged(key: EntryKey): boolean {
+    const cached = this.#entries.get(key);
+    return cached !== undefined && equalValues(cached, this.#make(key));
   }
 
   /** A node's state decides whether its tasks are serving. */
@@ -285,7 +304,8 @@ export class NetworkCatalog {
     const concerns: TableInvalidation[] = [];
     for (const { id } of objects) {
       const placed = this.#placed.get(id);
-      if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
+      if (placed !== undefined && !this.#isUnchanged(`endpoint/${id}`))
+        concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
     }
     return concerns;
   }
@@ -295,14 +315,17 @@ export class NetworkCatalog {
     if (before === undefined && location === undefined) return [];
     const changed = this.#placeTask(taskId, location);
     const after = this.#placed.get(taskId);
+    if (before === after && this.#isUnchanged(`endpoint/${taskId}`)) return [];
     const networkIds = [...(before?.networkIds ?? []), ...(after?.networkIds ?? [])];
     const concerns = this.#touch([`endpoint/${taskId}`], networkIds);
     // A node that joins or leaves a network needs an update for all of its entries. The other nodes already have them.
-    const turned = changed.map(({ nodeId, networkId }) => ({
-      // A task that has left is no longer among the network's keys.
-      keys: [...this.#keysOf(networkId), `endpoint/${taskId}` as const],
-      nodeIds: new Set([nodeId]),
-    }));
+    const turned = changed
+      .filter(({ networkId }) => !this.#ingress.has(networkId))
+      .map(({ nodeId, networkId }) => ({
+        // A task that has left is no longer among the network's keys.
+        keys: [...this.#keysOf(networkId), `endpoint/${taskId}` as const],
+        nodeIds: new Set([nodeId]),
+      }));
     return [...concerns, ...turned];
   }
 
@@ -381,11 +404,17 @@ export class NetworkCatalog {
   }
 
   #touch(keys: readonly EntryKey[], networkIds: readonly string[]): TableInvalidation[] {
-    if (networkIds.some((id) => this.#ingress.has(id))) return [this.#all(keys)];
     for (const key of keys) this.#entries.delete(key);
+    const nodeIds = this.#nodesOn(networkIds);
+    return nodeIds !== "all" && nodeIds.size === 0 ? [] : [{ keys, nodeIds }];
+  }
+
+  #nodesOn(networkIds: readonly string[]): TableInvalidation["nodeIds"] {
+    if (networkIds.some((id) => this.#ingress.has(id))) return "all";
     const nodeIds = new Set<string>();
-    for (const id of networkIds) for (const nodeId of this.#membersOf(id).nodes.keys()) nodeIds.add(nodeId);
-    return nodeIds.size === 0 ? [] : [{ keys, nodeIds }];
+    for (const id of new Set(networkIds))
+      for (const nodeId of this.#members.get(id)?.nodes.keys() ?? []) nodeIds.add(nodeId);
+    return nodeIds;
   }
 
   #every(kind: "network" | "node"): TableInvalidation {
@@ -397,6 +426,11 @@ export class NetworkCatalog {
     for (const key of keys) this.#entries.delete(key);
     return { keys, nodeIds: "all" };
   }
+}
+
+function affectsTunnels({ kind, object }: StoreEvent): boolean {
+  if (kind === "task") return object.kept?.networks.some(({ encrypted }) => encrypted) === true;
+  return kind === "node" || kind === "network" || kind === "cluster";
 }
 
 export function parseEntryKey(key: EntryKey): { readonly kind: EntryKind; readonly id: string } {

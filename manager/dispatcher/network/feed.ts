@@ -13,15 +13,21 @@ import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import type { Store, StoreCommit } from "../../store/store.ts";
 import { BatchWindow } from "../batch-window.ts";
 import { KeptEntries } from "../restore/kept-entries.ts";
-import { type TableInvalidation, type EntryKey, NetworkCatalog } from "./catalog.ts";
+import { type TableInvalidation, type Entry, type EntryKey, NetworkCatalog } from "./catalog.ts";
 import { endpointLocation } from "./entries.ts";
+import { NodeWaiters } from "./node-waiters.ts";
 import { RouterWatch } from "./router-watch.ts";
 import { RoutingCatalog } from "./routing-catalog.ts";
+import { SendQueue } from "./send-queue.ts";
 import { NetworkSubscription } from "./subscription.ts";
 
 /** Interval between messages to one node under load. */
 const WINDOW_MS = 20;
 const BURST = 10;
+/** A node that is this many messages behind gets further changes in one message, once it acknowledges. */
+const UNACKNOWLEDGED_MAX = 2;
+/** Limits that wait, because a node acknowledges nothing after a kernel error, and the next change may fix the error. */
+const ACKNOWLEDGE_MS_MAX = 1_000;
 /** How long unresponsive nodes can delay a task's start or stop. */
 const CONFIRM_MS_MAX = 3_000;
 /**
@@ -66,7 +72,10 @@ export class NetworkFeed {
   /** By node id. */
   readonly #subscribers = new Map<string, Subscriber>();
   /** Callers waiting for acknowledgements. */
-  readonly #waiting = new Set<Notifier>();
+  readonly #waiters = new NodeWaiters();
+  /** The table of a node without tasks, which the subscriptions share. */
+  readonly #common = new Map<EntryKey, Entry>();
+  readonly #queue: SendQueue;
 
   constructor(options: NetworkFeedOptions) {
     this.#options = options;
@@ -77,6 +86,8 @@ export class NetworkFeed {
       () => options.store.view(),
       () => this.#invalidate(this.#routing.observe([])),
     );
+    this.#queue = new SendQueue(options.clock);
+    this.#updateCommon(this.#kept.keysFor(""));
     this.routers = new RouterWatch({
       view: () => options.store.view(),
       clock: options.clock,
@@ -89,8 +100,7 @@ export class NetworkFeed {
   }
 
   observe({ events }: StoreCommit): void {
-    for (const event of events) this.#invalidate(this.#catalog.observe(event));
-    this.#invalidate(this.#kept.observe(events));
+    this.#invalidate([...this.#catalog.observe(events), ...this.#kept.observe(events)]);
     const routing = this.#routing.observe(events);
     this.#invalidate(routing);
     if (routing.length > 0) this.routers.observe();
@@ -103,7 +113,8 @@ export class NetworkFeed {
 
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
-    const subscription = new NetworkSubscription(nodeId, this.#routing, this.#subscribers.get(nodeId)?.subscription);
+    const previous = this.#subscribers.get(nodeId)?.subscription;
+    const subscription = new NetworkSubscription(nodeId, this.#routing, { common: this.#common, previous });
     const subscriber: Subscriber = {
       subscription,
       changed: new Notifier(),
@@ -123,10 +134,15 @@ export class NetworkFeed {
           continue;
         }
         await window.turn(signal);
+        if (subscription.unacknowledged >= UNACKNOWLEDGED_MAX)
+          await this.#waiters
+            .wait(nodeId, signal)
+            .finally(this.#options.clock.after(ACKNOWLEDGE_MS_MAX, () => this.#waiters.wake(nodeId)));
+        await this.#queue.turn(signal);
         const message = subscriber.subscription.next();
+        // For marked entries that did not change, the node has nothing to acknowledge.
+        this.#wake(nodeId);
         if (message !== undefined) yield message;
-        // The marked entries did not change, so the node has nothing to acknowledge.
-        else this.#wake();
       }
     } finally {
       this.#disconnect(nodeId, subscriber);
@@ -136,10 +152,10 @@ export class NetworkFeed {
   #disconnect(nodeId: string, subscriber: Subscriber): void {
     subscriber.isConnected = false;
     subscriber.programPorts = [];
-    this.#wake();
+    this.#wake(nodeId);
     const forget = (): void => {
       if (this.#subscribers.get(nodeId) === subscriber) this.#subscribers.delete(nodeId);
-      this.#wake();
+      this.#wake(nodeId);
     };
     void this.#options.clock.sleep(RECONNECT_MS, this.#options.signal).then(forget, forget);
   }
@@ -164,12 +180,13 @@ export class NetworkFeed {
     const subscriber = this.#subscribers.get(nodeId);
     if (subscriber !== undefined) {
       subscriber.subscription.acknowledge(sequence);
+      if (!this.#routing.isRouter(nodeId)) subscriber.subscription.forgetThrough(sequence);
       subscriber.isLate = false;
       subscriber.isStuck = false;
       subscriber.programPorts = programPorts;
       subscriber.tunnelError = tunnelError;
     }
-    this.#wake();
+    this.#wake(nodeId);
   }
 
   /**
@@ -203,11 +220,12 @@ export class NetworkFeed {
     const late = await this.#confirmed(
       ({ subscription, isConnected, isLate }) =>
         !isConnected || isLate || keys.every((key) => subscription.hasConfirmed(key)),
-      { ms: CONFIRM_MS_MAX, signal },
+      { ms: CONFIRM_MS_MAX + this.#queue.delayMs(), signal, nodeIds: this.#catalog.nodesFor(keys) },
     );
     for (const nodeId of late) {
       const subscriber = this.#subscribers.get(nodeId);
       if (subscriber !== undefined) subscriber.isLate = true;
+      this.#waiters.wake(nodeId);
     }
     return late;
   }
@@ -238,12 +256,13 @@ export class NetworkFeed {
 
   async #untilWithdrawn(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     const hasConfirmed = ({ subscription }: Subscriber): boolean => !subscription.mayLeadTo(taskId);
-    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
+    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX + this.#queue.delayMs(), signal });
     if (late.length > 0 && this.#hasRunningPeer(taskId)) {
       const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
       await this.#confirmed((subscriber) => subscriber.isStuck || hasConfirmed(subscriber), bound);
       late = this.#unconfirmed(hasConfirmed);
       for (const subscriber of this.#subscribers.values()) subscriber.isStuck ||= !hasConfirmed(subscriber);
+      for (const nodeId of late) this.#waiters.wake(nodeId);
     }
     if (late.length > 0)
       this.#options.logger.warn("timed out waiting for nodes to stop routing to a task", {
@@ -259,28 +278,38 @@ export class NetworkFeed {
     return serviceId !== undefined && tasks.byService(serviceId).some((task) => task.id !== taskId && isServing(task));
   }
 
-  #unconfirmed(hasConfirmed: (subscriber: Subscriber) => boolean): readonly string[] {
-    return [...this.#subscribers].flatMap(([nodeId, subscriber]) => (hasConfirmed(subscriber) ? [] : nodeId));
+  #unconfirmed(
+    hasConfirmed: (subscriber: Subscriber) => boolean,
+    nodeIds: Iterable<string> = "all",
+  ): readonly string[] {
+    return [...(nodeIds === "all" ? this.#subscribers.keys() : nodeIds)].filter((nodeId) => {
+      const subscriber = this.#subscribers.get(nodeId);
+      return subscriber !== undefined && !hasConfirmed(subscriber);
+    });
   }
 
-  /** Waits up to `ms` for all subscribers to acknowledge. Returns the ids of nodes that have not. */
+  /** Waits up to `ms` for these nodes, or all, to acknowledge. Returns the ids of those that have not. */
   async #confirmed(
     hasConfirmed: (subscriber: Subscriber) => boolean,
-    { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
+    {
+      ms,
+      nodeIds,
+      signal,
+    }: { readonly ms: number; readonly signal: AbortSignal; readonly nodeIds?: TableInvalidation["nodeIds"] },
   ): Promise<readonly string[]> {
-    const notice = new Notifier();
-    this.#waiting.add(notice);
+    const pending = (): readonly string[] => this.#unconfirmed(hasConfirmed, nodeIds);
     try {
       await withDeadline({ clock: this.#options.clock, ms, what: "confirmation", parent: signal }, async (soon) => {
-        while (this.#unconfirmed(hasConfirmed).length > 0) await notice.wait(soon);
+        for (let ids = pending(); ids.length > 0; ids = pending())
+          for (const id of ids)
+            while (this.#unconfirmed(hasConfirmed, [id]).length > 0) await this.#waiters.wait(id, soon);
       });
+      return [];
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
-    } finally {
-      this.#waiting.delete(notice);
+      return pending();
     }
-    return this.#unconfirmed(hasConfirmed);
   }
 
   #invalidate(concerns: readonly TableInvalidation[]): void {
@@ -291,12 +320,22 @@ export class NetworkFeed {
         subscriber?.subscription.mark(keys);
         subscriber?.changed.raise();
       }
+      if (nodeIds === "all") this.#updateCommon(keys);
     }
   }
 
-  #wake(): void {
-    for (const notice of this.#waiting) notice.raise();
-    this.routers.wake();
+  /** Invariant: every subscription has marked these keys. */
+  #updateCommon(keys: readonly EntryKey[]): void {
+    for (const key of keys) {
+      const entry = this.#kept.entryFor("", key);
+      if (entry === undefined) this.#common.delete(key);
+      else this.#common.set(key, entry);
+    }
+  }
+
+  #wake(nodeId: string): void {
+    this.#waiters.wake(nodeId);
+    this.routers.wake(nodeId);
   }
 }
 

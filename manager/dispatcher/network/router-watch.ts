@@ -1,7 +1,6 @@
 // Tracks what each router serves, from its reports, and waits for routers to catch up. Nothing here is stored.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { Notifier } from "../../../proto/base/notifier.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RouteStatus_Failure, RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -9,6 +8,7 @@ import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isDraining } from "../../routing/stored-routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { EntryKey } from "./catalog.ts";
+import { NodeWaiters } from "./node-waiters.ts";
 import { ROUTER_KEY, type RoutingCatalog } from "./routing-catalog.ts";
 import type { NetworkSubscription } from "./subscription.ts";
 
@@ -46,7 +46,7 @@ export class RouterWatch {
   readonly #reported = new Map<string, Reported>();
   /** When a wait first found the router behind, by node id. Any progress clears it. */
   readonly #behindSinceMs = new Map<string, number>();
-  readonly #waiting = new Set<Notifier>();
+  readonly #waiters = new NodeWaiters();
 
   constructor(options: RouterWatchOptions) {
     this.#options = options;
@@ -67,9 +67,8 @@ export class RouterWatch {
     const routeErrors = new Map(report.routeErrors.map(({ message, routeId }) => [routeId, message]));
     const atMs = clock.monotonicMs();
     this.#reported.set(nodeId, { subscription, sequence: appliedSequence, draining, error, routeErrors, atMs });
-    // Every router reports each second, and each wait that is woken checks every router.
-    const isSame = before?.sequence === appliedSequence && before.error === error;
-    if (!isSame || [...before.draining].some((id) => !draining.has(id))) this.wake();
+    subscription.forgetThrough(appliedSequence);
+    this.wake(nodeId);
     return true;
   }
 
@@ -80,8 +79,10 @@ export class RouterWatch {
     this.wake();
   }
 
-  wake(): void {
-    for (const notice of this.#waiting) notice.raise();
+  /** Call this when the state of one router, or of any, may have changed. */
+  wake(nodeId?: string): void {
+    if (nodeId === undefined) this.#waiters.wakeAll();
+    else this.#waiters.wake(nodeId);
   }
 
   /** The routers whose nodes are not down. */
@@ -145,23 +146,18 @@ export class RouterWatch {
     outstanding: Outstanding,
     { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
   ): Promise<readonly string[]> {
-    const { clock } = this.#options;
+    const { catalog, clock, view } = this.#options;
     const endMs = clock.monotonicMs() + ms;
-    const notice = new Notifier();
-    this.#waiting.add(notice);
-    try {
-      for (;;) {
-        const late = this.live().flatMap((node) => {
-          const untilMs = outstanding(node);
-          return untilMs === undefined ? [] : { id: node.id, untilMs };
-        });
-        const leftMs = Math.min(endMs, Math.max(...late.map(({ untilMs }) => untilMs))) - clock.monotonicMs();
-        if (leftMs <= 0) return late.map(({ id }) => id);
-        const cancel = clock.after(Math.ceil(leftMs), () => notice.raise());
-        await notice.wait(signal).finally(cancel);
-      }
-    } finally {
-      this.#waiting.delete(notice);
+    const leftMs = (node: NormalizedNode | undefined): number =>
+      node === undefined || isDown(node) || !catalog.isRouter(node.id)
+        ? 0
+        : Math.min(endMs, outstanding(node) ?? -Infinity) - clock.monotonicMs();
+    for (;;) {
+      const late = this.live().filter((node) => outstanding(node) !== undefined);
+      if (late.every((node) => leftMs(node) <= 0)) return late.map(({ id }) => id);
+      for (const { id } of late)
+        for (let waitMs; (waitMs = leftMs(view().nodes.get(id))) > 0;)
+          await this.#waiters.wait(id, signal).finally(clock.after(Math.ceil(waitMs), () => this.wake(id)));
     }
   }
 

@@ -7,6 +7,8 @@ import {
   type NetworkTableMessage,
 } from "../../../proto/gen/networks.ts";
 import { type Entry, type EntryKey, type NetworkCatalog, parseEntryKey } from "./catalog.ts";
+import { encodedUpdate } from "./encoding.ts";
+import { SentEntries } from "./sent-entries.ts";
 
 /** Limits per message. */
 const CHANGES_MAX = 5_000;
@@ -14,17 +16,19 @@ const BYTES_MAX = 1_048_576;
 
 export type EntrySource = Pick<NetworkCatalog, "entryFor" | "keysFor">;
 
-interface Sent {
-  readonly entry: Entry;
-  readonly bytes: Uint8Array;
-  /** Sequence number of the message that carried it. */
-  readonly sequence: number;
+export interface SubscriptionOptions {
+  /** The entries that most nodes have. Call `mark` before changing one. */
+  readonly common?: ReadonlyMap<EntryKey, Entry>;
+  /** The node's last subscription, whose routes stay in its kernel until it applies the initial table. */
+  readonly previous?: NetworkSubscription | undefined;
 }
 
 export class NetworkSubscription {
   readonly #nodeId: string;
   readonly #catalog: EntrySource;
-  readonly #sent = new Map<EntryKey, Sent>();
+  readonly #sent: SentEntries;
+  /** The sequence number that carried each entry after the initial table, oldest first, until `forgetThrough`. */
+  readonly #carried = new Map<EntryKey, number>();
   readonly #dirty: Set<EntryKey>;
   /** Tasks that the node may still route to, each with the sequence number that withdraws it. */
   readonly #leaving = new Map<string, number>();
@@ -35,14 +39,15 @@ export class NetworkSubscription {
   /** True until the initial table has been sent in full. */
   #first = true;
 
-  /** `previous` is the node's last subscription, whose routes stay in its kernel until it applies the initial table. */
-  constructor(nodeId: string, catalog: EntrySource, previous?: NetworkSubscription) {
+  constructor(nodeId: string, catalog: EntrySource, { common = new Map(), previous }: SubscriptionOptions = {}) {
+    this.#sent = new SentEntries(common);
     this.#nodeId = nodeId;
     this.#catalog = catalog;
     this.#dirty = new Set(catalog.keysFor(nodeId));
     if (previous === undefined) return;
-    const served = [...previous.#sent.keys()]
-      .filter((key) => previous.#serves(key))
+    const served = previous.#sent
+      .keys()
+      .filter((key) => isServing(previous.#sent.get(key)))
       .map((key) => parseEntryKey(key).id);
     // A node acknowledges nothing before the whole initial table.
     for (const taskId of [...previous.#leaving.keys(), ...served]) this.#leaving.set(taskId, 1);
@@ -57,8 +62,16 @@ export class NetworkSubscription {
     return this.#sequence;
   }
 
+  /** The number of messages that the node could have acknowledged, but has not. */
+  get unacknowledged(): number {
+    return this.#first ? 0 : this.#sequence - this.#acknowledged;
+  }
+
   mark(keys: readonly EntryKey[]): void {
-    for (const key of keys) this.#dirty.add(key);
+    for (const key of keys) {
+      this.#sent.retain(key);
+      this.#dirty.add(key);
+    }
   }
 
   /** Returns the next message, or undefined if the agent is up to date. */
@@ -70,7 +83,8 @@ export class NetworkSubscription {
       this.#dirty.delete(key);
       const change = this.#change(key);
       if (change === undefined) continue;
-      size += this.#sent.get(key)?.bytes.byteLength ?? key.length;
+      const entry = this.#sent.get(key);
+      size += entry === undefined ? key.length : encodedUpdate(entry).byteLength;
       if (isTopology(key)) this.#topologySequence = this.#sequence + 1;
       changes.push(change);
     }
@@ -88,6 +102,14 @@ export class NetworkSubscription {
     for (const [taskId, until] of this.#leaving) if (until <= sequence) this.#leaving.delete(taskId);
   }
 
+  /** Call this once the node and its router, if any, have both applied the message. */
+  forgetThrough(sequence: number): void {
+    for (const [key, carried] of this.#carried) {
+      if (carried > Math.min(sequence, this.#acknowledged)) return;
+      this.#carried.delete(key);
+    }
+  }
+
   /** Whether the node has acknowledged the current entry or does not need it. */
   hasConfirmed(key: EntryKey): boolean {
     return this.sequenceOf(key) <= this.#acknowledged;
@@ -98,37 +120,36 @@ export class NetworkSubscription {
     return this.#topologySequence <= this.#acknowledged && ![...this.#dirty].some(isTopology);
   }
 
-  /** Returns the sequence number that carried the current entry: 0 if the node does not need it, infinite if unsent. */
+  /**
+   * Returns the sequence number that carried the current entry: 0 if the node does not need it, infinite if unsent, and
+   * 1 if it was forgotten or in the initial table, which a node applies as a whole.
+   */
   sequenceOf(key: EntryKey): number {
-    return this.#dirty.has(key) ? Infinity : (this.#sent.get(key)?.sequence ?? 0);
+    if (this.#dirty.has(key)) return Infinity;
+    return this.#carried.get(key) ?? (this.#sent.get(key) === undefined ? 0 : 1);
   }
 
   /** Whether the node may still route to the task: it was sent as serving, and no withdrawal has been acknowledged. */
   mayLeadTo(taskId: string): boolean {
-    return this.#leaving.has(taskId) || this.#serves(`endpoint/${taskId}`);
-  }
-
-  #serves(key: EntryKey): boolean {
-    const entry = this.#sent.get(key)?.entry;
-    return entry?.$case === "endpoint" && entry.value.serving;
+    return this.#leaving.has(taskId) || isServing(this.#sent.get(`endpoint/${taskId}`));
   }
 
   #change(key: EntryKey): NetworkTableChange | undefined {
     const entry = this.#catalog.entryFor(this.#nodeId, key);
     const before = this.#sent.get(key);
-    if (before?.entry === entry) return undefined;
-    const served = this.#serves(key);
-    const change = entry === undefined ? removal(key) : { action: NetworkTableChange_Action.UPDATE, item: entry };
-    if (entry === undefined) this.#sent.delete(key);
-    else {
-      const bytes = NetworkTableChange.encode(change).finish();
-      const isSame = before !== undefined && Buffer.compare(before.bytes, bytes) === 0;
-      this.#sent.set(key, { entry, bytes, sequence: isSame ? before.sequence : this.#sequence + 1 });
-      if (isSame) return undefined;
-    }
-    if (served && !this.#serves(key)) this.#leaving.set(parseEntryKey(key).id, this.#sequence + 1);
-    return change;
+    this.#sent.set(key, entry);
+    if (before === entry) return undefined;
+    if (before && entry && Buffer.compare(encodedUpdate(before), encodedUpdate(entry)) === 0) return undefined;
+    if (isServing(before) && !isServing(entry)) this.#leaving.set(parseEntryKey(key).id, this.#sequence + 1);
+    this.#carried.delete(key);
+    if (entry === undefined) return removal(key);
+    if (!this.#first) this.#carried.set(key, this.#sequence + 1);
+    return { action: NetworkTableChange_Action.UPDATE, item: entry };
   }
+}
+
+function isServing(entry: Entry | undefined): boolean {
+  return entry?.$case === "endpoint" && entry.value.serving;
 }
 
 function isTopology(key: EntryKey): boolean {

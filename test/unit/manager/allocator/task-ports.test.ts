@@ -44,7 +44,7 @@ class Scene {
     const catalog = new NetworkCatalog(() => fake.view);
     const subscription = (this.#subscription = new NetworkSubscription("n1", catalog));
     fake.store.subscribe(({ events }) => {
-      for (const { keys, nodeIds } of events.flatMap((event) => catalog.observe(event)))
+      for (const { keys, nodeIds } of catalog.observe(events))
         if (nodeIds === "all" || nodeIds.has("n1")) subscription.mark(keys);
     });
     fake.addNode("n1");

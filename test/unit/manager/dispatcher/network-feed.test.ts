@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
 import { NetworkCatalog } from "../../../../manager/dispatcher/network/catalog.ts";
+import { CachingNetworksService } from "../../../../manager/dispatcher/network/encoding.ts";
 import { NetworkFeed } from "../../../../manager/dispatcher/network/feed.ts";
 import { NetworkSubscription } from "../../../../manager/dispatcher/network/subscription.ts";
 import type { Store } from "../../../../manager/store/store.ts";
@@ -93,10 +94,9 @@ test("a node that applied every change has the same table as a new subscriber", 
       NODES.map((id) => [id, { subscription: new NetworkSubscription(id, catalog), table: new NetworkTableCopy() }]),
     );
     store.subscribe(({ events }) => {
-      for (const event of events)
-        for (const { keys, nodeIds } of catalog.observe(event))
-          for (const [id, { subscription }] of followers)
-            if (nodeIds === "all" || nodeIds.has(id)) subscription.mark(keys);
+      for (const { keys, nodeIds } of catalog.observe(events))
+        for (const [id, { subscription }] of followers)
+          if (nodeIds === "all" || nodeIds.has(id)) subscription.mark(keys);
     });
     for (const [step, reader, id] of run) {
       if (store.view().tasks.get(id) === undefined) await addTask(store, id, { state: TaskState.NEW, nodeId: "" });
@@ -112,6 +112,50 @@ test("a node that applied every change has the same table as a new subscriber", 
     }
   });
   await fc.assert(property, { numRuns: 150 });
+});
+
+test("nodes that share the feed's entries get their own tables, however late they read or connect", async () => {
+  const turn = fc.tuple(fc.array(steps, { maxLength: 4 }), nodeId, fc.constantFrom("read", "read", "reconnect"));
+  const property = fc.asyncProperty(fc.array(turn, { maxLength: 25, size: "max" }), async (run) => {
+    const { clock, store } = await prepared();
+    const stop = new AbortController();
+    const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
+    store.subscribe((commit) => feed.observe(commit));
+    const connect = (id: string) => {
+      const [table, ended] = [new NetworkTableCopy(), new AbortController()];
+      const stream = feed.table(id, AbortSignal.any([stop.signal, ended.signal]));
+      const read = () =>
+        void stream.next().then(
+          ({ value }) =>
+            value && table.take(NetworkTableMessage.decode(CachingNetworksService.table.responseSerialize(value))),
+          () => undefined,
+        );
+      return { table, ended, read };
+    };
+    const nodes = new Map(NODES.map((id) => [id, connect(id)]));
+    for (const [batch, id, action] of run) {
+      for (const task of ["t1", "t2", "t3", "t4", "t5"])
+        if (store.view().tasks.get(task) === undefined)
+          await addTask(store, task, { state: TaskState.NEW, nodeId: "" });
+      await store.update((tx) => batch.forEach((step) => step(tx)));
+      if (action === "reconnect") {
+        nodes.get(id)?.ended.abort();
+        nodes.set(id, connect(id));
+      }
+      nodes.get(id)?.read();
+      await clock.advance(500);
+    }
+    for (const [id, { read, table }] of nodes) {
+      read();
+      await settled();
+      await clock.advance(1_100);
+      const fresh = new NetworkTableCopy();
+      follow(new NetworkSubscription(id, new NetworkCatalog(() => store.view())), fresh);
+      assert.deepEqual(rowsOf(table), rowsOf(fresh), `node ${id}`);
+    }
+    stop.abort();
+  });
+  await fc.assert(property, { numRuns: 50 });
 });
 
 test("a node receives its tasks' networks, all nodes and the ingress network", async () => {

@@ -1,0 +1,48 @@
+// Encodes each network table entry once, however many nodes receive it.
+
+import {
+  type NetworkTableChange,
+  NetworkTableChange_Action,
+  NetworkTableMessage,
+  NetworksService,
+} from "../../../proto/gen/networks.ts";
+import type { Entry } from "./catalog.ts";
+
+const updates = new WeakMap<Entry, Uint8Array>();
+
+/** Returns the entry's update as one field of a table message. */
+export function encodedUpdate(item: Entry): Uint8Array {
+  let bytes = updates.get(item);
+  if (bytes === undefined) {
+    bytes = encodeChange({ action: NetworkTableChange_Action.UPDATE, item });
+    updates.set(item, bytes);
+  }
+  return bytes;
+}
+
+/** For servers. Concatenated protobuf messages decode as one, so agents see no difference. */
+export const CachingNetworksService: NetworksService = {
+  ...NetworksService,
+  table: {
+    ...NetworksService.table,
+    responseSerialize: (message) =>
+      Buffer.concat([
+        NetworkTableMessage.encode({ ...message, changes: [] }).finish(),
+        ...message.changes.map(({ action, item }) =>
+          action === NetworkTableChange_Action.UPDATE && item !== undefined
+            ? encodedUpdate(item)
+            : encodeChange({ action, item }),
+        ),
+      ]),
+  },
+};
+
+function encodeChange(change: NetworkTableChange): Uint8Array {
+  return NetworkTableMessage.encode({
+    complete: false,
+    appliesTo: 0,
+    resultsIn: 0,
+    more: false,
+    changes: [change],
+  }).finish();
+}
