@@ -31,12 +31,12 @@ import { ShutdownNotice } from "./shutdown-notice.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import {
   type ImageFollower,
-  type NetworkFollower,
   type Redirect,
   type VolumeFollower,
   type VolumeJobFollower,
   runSession,
 } from "./session.ts";
+import type { NetworkFollower } from "./session-networks.ts";
 import type { RouterLink } from "./router-link.ts";
 import { Streams } from "./streams.ts";
 import { type ServeApi, type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";

@@ -12,14 +12,9 @@ import {
   AssignmentsMessage_Type,
   type AssignmentsMessage,
   type DispatcherService,
-  type PathReport,
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
-import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
-import type { RoutersService } from "../proto/gen/routes.ts";
-import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
-import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
-import type { Notifier } from "../proto/base/notifier.ts";
+import type { ImageOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import {
@@ -28,18 +23,15 @@ import {
   normalizeRegistryCredential,
   normalizeTask,
 } from "../proto/model/objects.ts";
-import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
-import type { RouterLink } from "./router-link.ts";
+import { type NetworkLink, followNetworks } from "./session-networks.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
-import { type KnownNetworks, taskReport } from "./task-report.ts";
+import { taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
 
 const REPLY_TIMEOUT_MS = 5_000;
-/** Longer than the 20 s that the manager waits for the other nodes. */
-const WITHDRAW_MS_MAX = 25_000;
 const DESCRIBE_EVERY_MS = 20_000;
 /** A disk can fill up in seconds, and the scheduler must know before it assigns more tasks. */
 const DISK_EVERY_MS = 1_000;
@@ -82,14 +74,6 @@ export interface SessionOptions {
   readonly onMessage: (message: SessionMessage) => Promise<void>;
 }
 
-/** The local consumer of network updates, and the client that delivers them. */
-export interface NetworkLink {
-  readonly client: Client<typeof NetworksService>;
-  readonly follower: NetworkFollower;
-  /** If absent, this node sends no router reports. */
-  readonly routing?: { readonly client: Client<typeof RoutersService>; readonly router: Pick<RouterLink, "connect"> };
-}
-
 /** The local image reporter, and its client for the leader. */
 export interface ImageLink {
   readonly client: Client<typeof ImageSourcesService>;
@@ -113,30 +97,6 @@ export interface VolumeJobFollower {
   take(message: AssignmentsMessage): void;
   /** Reports the jobs' statuses until the signal aborts. A failed report does not end the session. */
   report(client: Client<typeof DispatcherService>, sessionId: string, signal: AbortSignal): Promise<void>;
-}
-
-/** `routed` is set for a routed task, with the time for which earlier calls have waited. */
-type WithdrawTask = (taskId: string, signal: AbortSignal, routed?: { readonly waitedMs: number }) => Promise<void>;
-
-export interface NetworkFollower {
-  /** The last network table received, if any. */
-  readonly table?: KnownNetworks;
-  /** Resolves when no node routes new connections to any local task. If absent, there is nothing to drain. */
-  withdrawAll?(signal: AbortSignal): Promise<void>;
-  /** Applies an update. Returns the sequence number to acknowledge, or undefined if there is none. */
-  take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined>;
-  /** `uplink` asks the leader to stop routing connections to a task. It is undefined while there is no session. */
-  connect(uplink: WithdrawTask | undefined, reportPorts?: () => Promise<void>, guests?: AttachmentClient): void;
-  /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
-  programPorts?(): readonly string[];
-  /** Why the WireGuard tunnel failed to start. */
-  tunnelError?(): string | undefined;
-  /** Raised when the network's part of the node description has changed and managers should know at once. */
-  readonly descriptionChanged?: Notifier | undefined;
-  /** The latest results of probing other nodes. If absent, the node does not probe. */
-  pathReport?(): PathReport | undefined;
-  /** Serves this node's side of a connectivity probe between nodes. If absent, the node does not take part. */
-  probe?(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame>;
 }
 
 /** The node's description changed, so it must register again with this session ID. */
@@ -182,7 +142,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     if (volumeJobs !== undefined) group.spawn((stop) => volumeJobs.report(options.client, sessionId, stop));
     if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
-    if (networks !== undefined) group.spawn((stop) => followNetworks(networks, sessionId, stop));
+    if (networks !== undefined) group.spawn((stop) => followNetworks(networks, first.value, stop));
     group.spawn(async (stop) => {
       // Send the task report first, because the manager drops statuses of tasks that it does not know.
       if (wantsTasks === true)
@@ -256,57 +216,6 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
     sequence = message.resultsIn;
   }
   throw streamEnded("assignment stream");
-}
-
-async function followNetworks(
-  { client, follower, routing }: NetworkLink,
-  sessionId: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const acknowledge = async (sequence: number): Promise<void> => {
-    const programPorts = [...(follower.programPorts?.() ?? [])];
-    const tunnelError = follower.tunnelError?.();
-    await client.acknowledge(
-      { sessionId, sequence, programPorts, tunnelError },
-      { signal, timeoutMs: REPLY_TIMEOUT_MS },
-    );
-  };
-  const withdraw: WithdrawTask = async (taskId, until, routed) => {
-    // A routed task's call is repeated in the next session.
-    const call =
-      routed === undefined
-        ? { signal: until, timeoutMs: WITHDRAW_MS_MAX }
-        : { signal: AbortSignal.any([until, signal]), timeoutMs: WITHDRAW_MS_MAX + DRAIN_TIMEOUT_MS_MAX };
-    await client.withdraw({ sessionId, taskId, waitedMs: routed?.waitedMs ?? 0 }, call);
-  };
-  const bounded = (until: AbortSignal): { readonly signal: AbortSignal; readonly timeoutMs: number } => ({
-    signal: until,
-    timeoutMs: REPLY_TIMEOUT_MS,
-  });
-  const guests: AttachmentClient = {
-    find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
-    attach: async (requested, until) =>
-      (await client.attachContainer({ sessionId, ...requested }, bounded(until))).addresses,
-    detach: async (id, until) => {
-      await client.detachContainer({ sessionId, id }, bounded(until));
-    },
-  };
-  // Acknowledging sequence 0 reports the ports without changing what was already acknowledged.
-  follower.connect(withdraw, () => acknowledge(0), guests);
-  routing?.router.connect(async (routerReport, until) => {
-    await routing.client.report({ sessionId, report: routerReport }, bounded(AbortSignal.any([until, signal])));
-  });
-  try {
-    for await (const message of client.table({ sessionId }, { signal })) {
-      const sequence = await follower.take(message, signal);
-      if (sequence === undefined) continue;
-      await acknowledge(sequence);
-    }
-  } finally {
-    follower.connect(undefined);
-    routing?.router.connect(undefined);
-  }
-  throw streamEnded("network update stream");
 }
 
 interface Assignments {

@@ -78,7 +78,7 @@ export interface DispatcherOptions {
 
 export class Dispatcher {
   readonly handlers: Handlers<DispatcherService>;
-  readonly networkHandlers: Handlers<NetworksService>;
+  readonly networkHandlers: Omit<Handlers<NetworksService>, "acknowledgeStream">;
   readonly routerHandlers: Handlers<RoutersService>;
   readonly routerReports: Routers = new Routers(() => this.#networks?.routers);
   readonly #options: DispatcherOptions;
@@ -253,7 +253,14 @@ export class Dispatcher {
           equalValues(reported.trust, trust);
         if (fresh.length > 0 || !isReported) {
           reported = { node, managers: this.#managers, hasMovingTasks: isMoving, trust };
-          yield { ...reported, sessionId: session.id, streams: fresh, leaderAddr: "", wantsTasks };
+          yield {
+            ...reported,
+            sessionId: session.id,
+            streams: fresh,
+            leaderAddr: "",
+            wantsTasks,
+            acceptsAcknowledgeStream: true,
+          };
         }
         await session.changed.wait(stream.signal);
       }

@@ -47,6 +47,7 @@ export const ACCESS: AccessTable = {
   networks: {
     table: NODES,
     acknowledge: NODES,
+    acknowledgeStream: NODES,
     withdraw: NODES,
     findAttachable: NODES,
     attachContainer: NODES,

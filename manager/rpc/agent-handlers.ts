@@ -54,7 +54,7 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
 
 /** Handlers for the network table, which only the leader serves. */
 export function networksHandlers({ leadership }: Pick<AgentHandlersOptions, "leadership">): Handlers<NetworksService> {
-  const leader = (context: CallContext): Handlers<NetworksService> => {
+  const leader = (context: CallContext): Dispatcher["networkHandlers"] => {
     rejectForwarded(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.dispatcher.networkHandlers;
@@ -65,6 +65,11 @@ export function networksHandlers({ leadership }: Pick<AgentHandlersOptions, "lea
       yield* leader(context).table(request, context);
     },
     acknowledge: (request, context) => Promise.try(() => leader(context).acknowledge(request, context)),
+    async *acknowledgeStream(requests, context: CallContext) {
+      rejectForwarded(context);
+      for await (const request of requests) await leader(context).acknowledge(request, context);
+      yield {};
+    },
     withdraw: (request, context) => Promise.try(() => leader(context).withdraw(request, context)),
     findAttachable: (request, context) => Promise.try(() => leader(context).findAttachable(request, context)),
     attachContainer: (request, context) => Promise.try(() => leader(context).attachContainer(request, context)),
