@@ -25,7 +25,7 @@ if (!names.includes(name)) command.error(`no benchmark "${name}"; there are ${na
 const { bench, parts = [name] } = (await import(`./${name}.ts`)) as { bench: Bench; parts?: readonly string[] };
 const rows =
   against === undefined
-    ? await bench(AbortSignal.timeout(1_800_000))
+    ? await bench(AbortSignal.timeout(3_600_000))
     : await benchAgainst({ parts, commit: against, rounds });
 const unmeasured = rows.filter((row) => row.runs < 1 || !Number.isFinite(row.ours) || !Number.isFinite(row.peer ?? 0));
 if (rows.length === 0 || unmeasured.length > 0)

@@ -10,7 +10,7 @@ import { ROOT } from "../../support/source-tree.ts";
 import { compareRounds } from "./compare-rounds.ts";
 import type { BenchRow } from "./row.ts";
 
-const RUN_MS_MAX = 1_900_000;
+const RUN_MS_MAX = 3_700_000;
 
 /** Each of the `parts` is a benchmark. They alternate separately, so that the compared runs are close in time. */
 export async function benchAgainst(options: {

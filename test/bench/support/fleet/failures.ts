@@ -28,7 +28,7 @@ export async function restartManagers(fleet: Fleet, names: readonly string[]): P
   const seconds = (systemClock.monotonicMs() - startedMs) / 1_000;
   await systemClock.sleep(OBSERVE_MS, signal);
   assert.equal(loggedAtMs(fleet, "node is down").length, 0, "no node is marked down");
-  assert.equal((await placement()).symmetricDifference(placed).size, 0, "no task moves");
+  assert.deepEqual(await placement(), placed, "no task moves");
   return seconds;
 }
 

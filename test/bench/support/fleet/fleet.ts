@@ -24,7 +24,7 @@ export function withFleet<T>(nodes: number, body: (fleet: Fleet) => Promise<T>, 
       // The default pools hold 224 networks.
       await lab.tsswarm(["swarm", "update", "--default-addr-pool", "10.128.0.0/9"], signal);
       await workers.start(nodes, rootCa?.joinTokenWorker ?? "");
-      return await body({ lab, managers, workers, signal });
+      return await body({ lab, managers, workers, signal: workers.signal });
     } finally {
       managers.close();
     }

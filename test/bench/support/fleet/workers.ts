@@ -33,6 +33,11 @@ export class FleetWorkers implements AsyncDisposable {
     this.#run = childSignal(signal);
   }
 
+  /** Also aborts when a process of agents exits. */
+  get signal(): AbortSignal {
+    return this.#run.signal;
+  }
+
   /** Resolves when every worker is connected. */
   async start(count: number, token: string): Promise<void> {
     await ip(this.#namespace, ["link set lo up", `route add local ${SUBNET} dev lo`], this.#run.signal);
