@@ -15,6 +15,8 @@ import type { RouterLink } from "./router-link.ts";
 import type { KnownNetworks } from "./task-report.ts";
 
 const REPLY_TIMEOUT_MS = 5_000;
+/** Longer than the 5 s that the manager can wait for the other nodes. */
+const ATTACH_MS_MAX = 10_000;
 /** Longer than the 22 s that the manager can wait for the other nodes. */
 const WITHDRAW_MS_MAX = 25_000;
 
@@ -84,7 +86,8 @@ export async function followNetworks(
   const guests: AttachmentClient = {
     find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
     attach: async (requested, until) =>
-      (await client.attachContainer({ sessionId, ...requested }, bounded(until))).addresses,
+      (await client.attachContainer({ sessionId, ...requested }, { signal: until, timeoutMs: ATTACH_MS_MAX }))
+        .addresses,
     detach: async (id, until) => {
       await client.detachContainer({ sessionId, id }, bounded(until));
     },

@@ -18,7 +18,7 @@ import { endpointLocation } from "./entries.ts";
 import { NodeWaiters } from "./node-waiters.ts";
 import { RouterWatch } from "./router-watch.ts";
 import { RoutingCatalog } from "./routing-catalog.ts";
-import { SendQueue } from "./send-queue.ts";
+import { SendQueue, queueMsMax } from "./send-queue.ts";
 import { NetworkSubscription } from "./subscription.ts";
 
 /** Interval between messages to one node under load. */
@@ -28,7 +28,7 @@ const BURST = 10;
 const UNACKNOWLEDGED_MAX = 2;
 /** Limits that wait, because a node acknowledges nothing after a kernel error, and the next change may fix the error. */
 const ACKNOWLEDGE_MS_MAX = 1_000;
-/** How long unresponsive nodes can delay a task's start or stop. */
+/** How long unresponsive nodes can delay a task's start or stop, besides the time in the send queue. */
 const CONFIRM_MS_MAX = 3_000;
 /**
  * The longer limit for a stop while other tasks of the service run. An overloaded node would otherwise drop requests
@@ -220,7 +220,7 @@ export class NetworkFeed {
     const late = await this.#confirmed(
       ({ subscription, isConnected, isLate }) =>
         !isConnected || isLate || keys.every((key) => subscription.hasConfirmed(key)),
-      { ms: CONFIRM_MS_MAX + this.#queue.delayMs(), signal, nodeIds: this.#catalog.nodesFor(keys) },
+      { ms: CONFIRM_MS_MAX + queueMsMax(this.#subscribers.size), signal, nodeIds: this.#catalog.nodesFor(keys) },
     );
     for (const nodeId of late) {
       const subscriber = this.#subscribers.get(nodeId);
@@ -256,7 +256,7 @@ export class NetworkFeed {
 
   async #untilWithdrawn(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     const hasConfirmed = ({ subscription }: Subscriber): boolean => !subscription.mayLeadTo(taskId);
-    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX + this.#queue.delayMs(), signal });
+    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX + queueMsMax(this.#subscribers.size), signal });
     if (late.length > 0 && this.#hasRunningPeer(taskId)) {
       const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
       await this.#confirmed((subscriber) => subscriber.isStuck || hasConfirmed(subscriber), bound);

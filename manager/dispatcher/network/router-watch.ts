@@ -10,6 +10,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import type { EntryKey } from "./catalog.ts";
 import { NodeWaiters } from "./node-waiters.ts";
 import { ROUTER_KEY, type RoutingCatalog } from "./routing-catalog.ts";
+import { queueMsMax } from "./send-queue.ts";
 import type { NetworkSubscription } from "./subscription.ts";
 
 /** How long a router can delay a task's start, and a stop if the router reports an error. */
@@ -114,8 +115,9 @@ export class RouterWatch {
 
   /** Waits briefly until the routers serve these entries. Returns the ids of those that do not. */
   untilServed(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
-    const outstanding: Outstanding = ({ id }) => (this.#serves(id, keys) ? undefined : this.#behind(id) + BRIEF_MS);
-    return this.#until(outstanding, { ms: BRIEF_MS, signal });
+    const outstanding: Outstanding = ({ id }) =>
+      this.#serves(id, keys) ? undefined : this.#behind(id) + this.#briefMs();
+    return this.#until(outstanding, { ms: this.#briefMs(), signal });
   }
 
   /** Waits for every router, because the CA may ask any of them. */
@@ -136,10 +138,10 @@ export class RouterWatch {
     const outstanding: Outstanding = ({ id }) => {
       const reported = this.#current(id);
       if (reported === undefined || !this.#serves(id, [`endpoint/${taskId}`]))
-        return this.#behind(id) + ((reported?.error ?? "") === "" ? STALLED_MS_MAX : BRIEF_MS);
+        return this.#behind(id) + ((reported?.error ?? "") === "" ? STALLED_MS_MAX : this.#briefMs());
       return reported.draining.has(taskId) ? Math.min(endMs, reported.atMs + STALLED_MS_MAX) : undefined;
     };
-    return this.#until(outstanding, { ms: Math.max(ms, BRIEF_MS), signal });
+    return this.#until(outstanding, { ms: Math.max(ms, this.#briefMs()), signal });
   }
 
   async #until(
@@ -159,6 +161,10 @@ export class RouterWatch {
         for (let waitMs; (waitMs = leftMs(view().nodes.get(id))) > 0;)
           await this.#waiters.wait(id, signal).finally(clock.after(Math.ceil(waitMs), () => this.wake(id)));
     }
+  }
+
+  #briefMs(): number {
+    return BRIEF_MS + queueMsMax(this.#options.view().nodes.count());
   }
 
   #serves(nodeId: string, keys: readonly EntryKey[]): boolean {

@@ -14,6 +14,11 @@ const WAIT_MS_MAX = 2_000;
 /** Queued messages are sent in slices of this many, so that Raft and heartbeats are served in between. */
 const SLICE = 10;
 
+/** The longest wait in the queue, in which each node has at most one message. It is negligible for a few nodes. */
+export function queueMsMax(nodeCount: number): number {
+  return nodeCount <= SLICE ? 0 : Math.min(WAIT_MS_MAX, Math.ceil(nodeCount * INTERVAL_MS));
+}
+
 export class SendQueue {
   readonly #clock: Clock;
   readonly #window: BatchWindow;
@@ -24,11 +29,6 @@ export class SendQueue {
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#window = new BatchWindow({ clock, windowMs: INTERVAL_MS, burst: BURST });
-  }
-
-  /** Estimates how long a message would wait now. */
-  delayMs(): number {
-    return this.#length <= SLICE ? 0 : Math.min(WAIT_MS_MAX, Math.ceil(this.#length * INTERVAL_MS));
   }
 
   /** Resolves when the caller may send one message. Rejects with the signal's reason. */

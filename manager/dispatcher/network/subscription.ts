@@ -131,7 +131,10 @@ export class NetworkSubscription {
 
   /** Whether the node may still route to the task: it was sent as serving, and no withdrawal has been acknowledged. */
   mayLeadTo(taskId: string): boolean {
-    return this.#leaving.has(taskId) || isServing(this.#sent.get(`endpoint/${taskId}`));
+    const key: EntryKey = `endpoint/${taskId}`;
+    // Until it applies the initial table, the node has an earlier one, possibly from another leader.
+    if (this.#acknowledged === 0 && !this.hasConfirmed(key)) return true;
+    return this.#leaving.has(taskId) || isServing(this.#sent.get(key));
   }
 
   #change(key: EntryKey): NetworkTableChange | undefined {

@@ -56,7 +56,7 @@ async function cluster(t: TestContext, count: number) {
   };
   await pass();
   await acknowledge();
-  return { store, feed, nodes, pass, acknowledge, start };
+  return { clock, store, feed, nodes, pass, acknowledge, start };
 }
 
 test("a node that is behind gets further changes in one message, when it acknowledges or after a second", async (t) => {
@@ -89,6 +89,30 @@ for (const [networkId, recipients] of [
     assert.ok(mock.callCount() >= recipients && mock.callCount() <= 10 * recipients, `${mock.callCount()} checks`);
   });
 
+test("a stop waits for a node whose first table from a new leader is still queued", async (t) => {
+  const { clock, pass, start, store } = await cluster(t, 1);
+  await start("t1", "app");
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: t.signal });
+  const first = feed.table("n0", t.signal).next();
+  let late: readonly string[] | undefined;
+  const withdrawn = feed.withdraw("t1", t.signal).then((ids) => (late = ids));
+  await pass(1_000);
+  assert.equal(late, undefined);
+  feed.acknowledge("n0", (await first).value?.resultsIn ?? 0);
+  assert.deepEqual(await withdrawn, []);
+});
+
+test("the time in the send queue does not count against a node", async (t) => {
+  const { feed, pass, start } = await cluster(t, 100);
+  await start("t1", "app");
+  let late: readonly string[] | undefined;
+  void feed.untilKnown(["endpoint/t1"], t.signal).then((ids) => (late = ids));
+  await pass(3_249);
+  assert.equal(late, undefined);
+  await pass(1);
+  assert.deepEqual(late, ["n0"]);
+});
+
 test("a node that registers with a new leader costs the other nodes nothing", async (t) => {
   const { pass, start, store } = await cluster(t, 5);
   await start("t1", "ingress");
@@ -113,10 +137,8 @@ test("the send queue yields between slices, keeps the order, and delays no messa
   for (const index of all) void queue.turn(new AbortController().signal).then(() => sent.push(index));
   await settled();
   assert.equal(sent.length, 10);
-  assert.equal(queue.delayMs(), 2_000);
   await clock.advance(1_000);
   assert.ok(Math.abs(sent.length - 2_400) <= 1, `${sent.length} messages`);
   await clock.advance(1_005);
   assert.deepEqual(sent, all);
-  assert.equal(queue.delayMs(), 0);
 });
