@@ -7,6 +7,8 @@ export interface Memory {
   readonly residentMb: number;
   /** Proportional set size in MB, with shared pages divided among their users. */
   readonly shareMb: number;
+  /** The part of the resident set that no file backs, in MB. */
+  readonly anonymousMb: number;
 }
 
 const KIB_PER_MB = 1_000_000 / 1024;
@@ -18,7 +20,7 @@ export function memoryOf(pid: number): Memory {
     if (kib === undefined) throw new Error(`/proc/${pid}/smaps_rollup has no ${name}`);
     return Number(kib) / KIB_PER_MB;
   };
-  return { residentMb: field("Rss"), shareMb: field("Pss") };
+  return { residentMb: field("Rss"), shareMb: field("Pss"), anonymousMb: field("Anonymous") };
 }
 
 /** Starts tracking a process. The returned function gives its peak resident memory since then, in MB. */
