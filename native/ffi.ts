@@ -1,12 +1,15 @@
 // Loads the C library through koffi, declares typed functions, and converts errno to SwarmError. Only non-blocking
 // calls may run on the main thread. Calls that can sleep belong in a Worker, never in koffi's `.async`.
 
+import { createRequire } from "node:module";
 import { constants } from "node:os";
 
-import * as koffi from "koffi";
+import type * as Koffi from "koffi";
 
 import { type ErrorCode, SwarmError } from "../proto/base/errors.ts";
 
+// Its ES module build would load all the lazy exports of node:fs and node:util into every thread.
+const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
 const lib = koffi.load("libc.so.6");
 const threadErrno = koffi.errno;
 let savedErrno = 0;
@@ -24,6 +27,11 @@ export function libc<Call extends (...args: never[]) => unknown>(prototype: stri
     savedErrno = threadErrno();
     return result;
   }) as Call;
+}
+
+/** Returns the address of a Buffer's data, for structures that contain pointers. */
+export function addressOf(buffer: Uint8Array): bigint {
+  return koffi.address(buffer);
 }
 
 const ERRNO_NAMES = new Map<number, string>(

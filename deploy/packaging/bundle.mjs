@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { rmSync, renameSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { bundleDaemon } from "./daemon.ts";
 import { DASHBOARD_DIR, bundleDashboard } from "./dashboard.ts";
 import { ROOT, addTargetFiles, hostTarget } from "./target.ts";
 
@@ -61,20 +62,7 @@ function compileCommand() {
 }
 
 for (const left of [STAGING, OLD]) rmSync(left, { recursive: true, force: true });
-await build({
-  ...COMMON,
-  entryPoints: {
-    tsswarmd: "deploy/daemon/main.ts",
-    "dns-stand-in": "agent/dns-stand-in.ts",
-    "copy-worker": "agent/builder/copy/copy-worker.ts",
-    "files-worker": "native/files/files-worker.ts",
-    "layer-worker": "native/tar/layer-worker.ts",
-    "network-worker": "native/network/network-worker.ts",
-  },
-  splitting: true,
-  format: "esm",
-  banner: { js: REQUIRE },
-});
+await bundleDaemon({ ...COMMON, banner: { js: REQUIRE } });
 // One file, because the process cannot count on reading chunks once it has dropped root.
 await build({
   ...COMMON,

@@ -1,11 +1,10 @@
 // Loads the device program from bpf-device-program.ts and attaches it to a v2 cgroup with bpf(2).
 
 import { closeSync, openSync } from "node:fs";
-import * as koffi from "koffi";
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { compileDeviceRules } from "./bpf-device-program.ts";
-import { check, errnoName, lastErrno, libc } from "../ffi.ts";
+import { addressOf, check, errnoName, lastErrno, libc } from "../ffi.ts";
 import type { SpecDeviceRule } from "../container/runtime-spec.ts";
 
 const BPF_PROG_LOAD = 5;
@@ -77,8 +76,8 @@ function load(program: Uint8Array): number {
   const attributes = Buffer.alloc(128);
   attributes.writeUInt32LE(BPF_PROG_TYPE_CGROUP_DEVICE, 0);
   attributes.writeUInt32LE(program.length / 8, 4);
-  attributes.writeBigUInt64LE(koffi.address(program), 8);
-  attributes.writeBigUInt64LE(koffi.address(license), 16);
+  attributes.writeBigUInt64LE(addressOf(program), 8);
+  attributes.writeBigUInt64LE(addressOf(license), 16);
   const fd = bpf(BPF_PROG_LOAD, attributes, [program, license]);
   if (fd >= 0) return fd;
   const errno = errnoName(lastErrno());
@@ -86,7 +85,7 @@ function load(program: Uint8Array): number {
   const log = Buffer.alloc(LOG_BYTES);
   attributes.writeUInt32LE(1, 24);
   attributes.writeUInt32LE(log.length, 28);
-  attributes.writeBigUInt64LE(koffi.address(log), 32);
+  attributes.writeBigUInt64LE(addressOf(log), 32);
   const second = bpf(BPF_PROG_LOAD, attributes, [program, license, log]);
   if (second >= 0) return second;
   const verifierLog = log.toString("latin1", 0, log.indexOf(0)).trim();
@@ -103,7 +102,7 @@ function attachedTo(group: number): readonly number[] {
   const attributes = Buffer.alloc(32);
   attributes.writeUInt32LE(group, 0);
   attributes.writeUInt32LE(BPF_CGROUP_DEVICE, 4);
-  attributes.writeBigUInt64LE(koffi.address(ids), 16);
+  attributes.writeBigUInt64LE(addressOf(ids), 16);
   attributes.writeUInt32LE(PROGRAMS_MAX, 24);
   check(bpf(BPF_PROG_QUERY, attributes, [ids]), "querying the device rules of a cgroup");
   const count = attributes.readUInt32LE(24);

@@ -4,7 +4,8 @@
 
 import { registerHooks } from "node:module";
 
-const RECORD = /this\.#recorder\?\.(committed|reached)\(\w+\)/g;
+/** The bundle may have a line break between any two tokens. */
+const RECORD = /this\s*\.\s*#recorder\s*\?\.\s*(committed|reached)\s*\(\s*\w+\s*\)/g;
 
 registerHooks({
   load(url, context, next) {
@@ -14,6 +15,6 @@ registerHooks({
     process.on("SIGUSR2", () => {
       globalThis.isHistoryOff = globalThis.isHistoryOff !== true;
     });
-    return { ...loaded, source: source.replace(RECORD, "globalThis.isHistoryOff || $&") };
+    return { ...loaded, source: source.replace(RECORD, "(globalThis.isHistoryOff || $&)") };
   },
 });

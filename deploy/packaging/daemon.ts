@@ -1,0 +1,49 @@
+// Bundles the daemon and its worker threads as ES modules with shared chunks. V8 keeps the source of every loaded chunk
+// on the heap, so the options aim at little text. Names are preserved for stack traces.
+
+import { type BuildOptions, type Plugin, build } from "esbuild";
+
+/**
+ * Importing a built-in module evaluates all its lazy exports: `node:http` loads undici, and `node:tls` the root
+ * certificates. This substitutes a module from which tree shaking removes the unused exports.
+ */
+const lazyBuiltins: Plugin = {
+  name: "lazy-builtins",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^node:/ }, ({ kind, path }) =>
+      kind === "import-statement" ? { path, namespace: "builtin", sideEffects: false } : undefined,
+    );
+    bundler.onLoad({ filter: /^/, namespace: "builtin" }, ({ path }) => ({
+      contents: [
+        `const builtin = process.getBuiltinModule("${path}");`,
+        "export default builtin;",
+        ...Object.keys(process.getBuiltinModule(path) ?? {}).map(
+          (name) => `export const ${name} = /* @__PURE__ */ Reflect.get(builtin, "${name}");`,
+        ),
+      ].join("\n"),
+    }));
+  },
+};
+
+export async function bundleDaemon(common: BuildOptions): Promise<void> {
+  await build({
+    ...common,
+    entryPoints: {
+      tsswarmd: "deploy/daemon/main.ts",
+      "dns-stand-in": "agent/dns-stand-in.ts",
+      "copy-worker": "agent/builder/copy/copy-worker.ts",
+      "files-worker": "native/files/files-worker.ts",
+      "layer-worker": "native/tar/layer-worker.ts",
+      "network-worker": "native/network/network-worker.ts",
+    },
+    splitting: true,
+    format: "esm",
+    // grpc-js requires it only for the channelz and ORCA services, whose .proto files are not bundled either.
+    external: [...(common.external ?? []), "@grpc/proto-loader"],
+    plugins: [lazyBuiltins],
+    minifyWhitespace: true,
+    minifySyntax: true,
+    // Node prints the source line of an uncaught exception.
+    lineLimit: 200,
+  });
+}
