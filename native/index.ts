@@ -57,6 +57,7 @@ export type { OpenedSockets } from "./network/sockets.ts";
 export { socketPair } from "./socket-pair.ts";
 export { socketPath } from "./socket-path.ts";
 export { hasUnreadBytes, setSendQueueSize } from "./socket-queue.ts";
+export { releaseMemoryWhenIdle, threadMemory } from "./idle-memory.ts";
 export { sdNotify } from "./notify.ts";
 export { type NetworkJob, NetworkWorker } from "./network/network.ts";
 export { type PacketHandler, PacketListener } from "./network/packet-listener.ts";

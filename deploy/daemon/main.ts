@@ -5,7 +5,7 @@ import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
 import type { AgentComponents } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
-import { disableCoreDumps, sdNotify, findHaproxy } from "../../native/index.ts";
+import { disableCoreDumps, sdNotify, findHaproxy, releaseMemoryWhenIdle, threadMemory } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SHUTDOWN_VARIABLE, saveDaemonArguments } from "../../proto/base/daemon-arguments.ts";
@@ -141,6 +141,9 @@ async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   await chmod(options.socket, 0o600);
   components.engine.beginRestarts();
   logger.info("ready", { socket: options.socket });
+  // A pause on a manager would delay Raft and every client.
+  const mayPause = (): boolean => node.role() !== "manager";
+  const stopReleasing = releaseMemoryWhenIdle({ clock: systemClock, memory: threadMemory, mayPause });
   const health = async (until: AbortSignal): Promise<string> => {
     await pingSocket(options.socket, until);
     return node.health();
@@ -148,6 +151,7 @@ async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   if (supervisor === undefined) await aborted(signal);
   else await reportTo(supervisor, { ...daemon, send: sdNotify, health }, signal);
   logger.info("stopping; containers keep running");
+  stopReleasing();
   await components.endBuilds();
   await serving;
   await server.close(CLOSE_GRACE_MS);

@@ -2,9 +2,12 @@
 // container's network namespace only to open a socket, and does nothing asynchronous while inside.
 
 import { closeSync, openSync } from "node:fs";
+import { deserialize, serialize } from "node:v8";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
+import { systemClock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { releaseMemoryWhenIdle, threadMemory } from "../idle-memory.ts";
 import { closeHome, inNamespace, performAction } from "./namespaces.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG, NetlinkSocket } from "./netlink.ts";
@@ -23,6 +26,7 @@ const PROTOCOLS: Readonly<Record<NetworkJob["protocol"], number>> = {
 const port = defined(parentPort, "the Worker's parent port");
 /** One socket per protocol, in the host namespace. */
 const sockets = new Map<number, NetlinkSocket>();
+const stopReleasing = releaseMemoryWhenIdle({ clock: systemClock, memory: threadMemory, mayPause: () => true });
 
 function socketOf(protocol: number): NetlinkSocket {
   const known = sockets.get(protocol);
@@ -90,10 +94,12 @@ function answerOf(request: Exclude<NetworkRequest, { readonly kind: "stop" }>): 
   }
 }
 
-port.on("message", (request: NetworkRequest) => {
+port.on("message", (bytes: Uint8Array) => {
+  const request = deserialize(bytes) as NetworkRequest;
   if (request.kind === "stop") {
     for (const socket of sockets.values()) socket.close();
     closeHome();
+    stopReleasing();
     port.close();
     return;
   }
@@ -110,5 +116,5 @@ port.on("message", (request: NetworkRequest) => {
       details: known?.details ?? {},
     };
   }
-  port.postMessage(answer);
+  port.postMessage(serialize(answer));
 });

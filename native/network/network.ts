@@ -1,7 +1,9 @@
 // The client for the network Worker, which runs jobs in order. The Worker starts with the first job and lives as long
-// as the daemon.
+// as the daemon. Messages in both directions are serialized first, because `postMessage` would copy the whole pool that
+// a small Buffer is a slice of.
 
 import { stat } from "node:fs/promises";
+import { deserialize, serialize } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { assert } from "../../proto/base/assert.ts";
 import { type ErrorCode, SwarmError } from "../../proto/base/errors.ts";
@@ -87,7 +89,7 @@ export class NetworkWorker {
   /** Runs the jobs in order, stopping at the first error and throwing it. */
   async run(jobs: readonly NetworkJob[]): Promise<readonly (readonly ReceivedMessage[])[]> {
     const answer = await this.#request((id) => ({ kind: "run", id, jobs }));
-    return answer.kind === "done" ? answer.results.map((messages) => messages.map(buffered)) : [];
+    return answer.kind === "done" ? answer.results : [];
   }
 
   /** Returns the paths or sysctl names that changed. */
@@ -154,7 +156,7 @@ export class NetworkWorker {
     worker.ref();
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
-      worker.postMessage(request(id));
+      worker.postMessage(serialize(request(id)));
     });
   }
 
@@ -165,14 +167,15 @@ export class NetworkWorker {
     this.#worker = undefined;
     worker.ref();
     const ended = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
-    worker.postMessage({ kind: "stop" } satisfies NetworkRequest);
+    worker.postMessage(serialize({ kind: "stop" } satisfies NetworkRequest));
     await ended;
   }
 
   #start(): Worker {
     const name = import.meta.url.endsWith(".ts") ? "./network-worker.ts" : "./network-worker.js";
     const worker = new Worker(new URL(name, import.meta.url), { name: "tsswarm-network" });
-    worker.on("message", (answer: NetworkReply) => {
+    worker.on("message", (bytes: Uint8Array) => {
+      const answer = deserialize(bytes) as NetworkReply;
       const waiting = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
       if (this.#waiting.size === 0 && this.#worker === worker) worker.unref();
@@ -193,10 +196,4 @@ export class NetworkWorker {
       waiting.reject(new SwarmError("Internal", "the network Worker failed", { cause: error }));
     this.#waiting.clear();
   }
-}
-
-/** Buffers arrive from another thread as plain byte arrays. */
-function buffered(message: ReceivedMessage): ReceivedMessage {
-  const { payload } = message;
-  return { ...message, payload: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength) };
 }
