@@ -55,43 +55,52 @@ export function mac(text: string): Buffer {
 }
 
 export function encodeAttributes(attributes: readonly Attribute[]): Buffer {
-  return Buffer.concat(
-    attributes.flatMap(([type, value]) => (value === undefined ? [] : [encodeAttribute(type, value)])),
-  );
-}
-
-function encodeAttribute(type: number, value: AttributeValue): Buffer {
-  const nested = Array.isArray(value);
-  const data = nested
-    ? encodeAttributes(value as readonly Attribute[])
-    : encodeValue(value as Exclude<AttributeValue, readonly Attribute[]>);
-  const bytes = Buffer.alloc(aligned(4 + data.length));
-  bytes.writeUInt16LE(4 + data.length, 0);
-  bytes.writeUInt16LE(nested ? type | NESTED : type, 2);
-  data.copy(bytes, 4);
+  const bytes = zeroed(sizeOf(attributes));
+  writeValue(bytes, 0, attributes);
   return bytes;
 }
 
-function encodeValue(value: number | string | Uint8Array): Buffer {
-  if (typeof value === "number") {
-    const bytes = Buffer.alloc(4);
-    bytes.writeUInt32LE(value >>> 0);
-    return bytes;
+/** Unlike `Buffer.alloc`, this takes small buffers from the pool. */
+function zeroed(length: number): Buffer {
+  return Buffer.allocUnsafe(length).fill(0);
+}
+
+function sizeOf(value: AttributeValue): number {
+  if (typeof value === "number") return 4;
+  if (typeof value === "string") return Buffer.byteLength(value) + 1;
+  if (value instanceof Uint8Array) return value.length;
+  return value.reduce((sum, [, inner]) => (inner === undefined ? sum : sum + aligned(4 + sizeOf(inner))), 0);
+}
+
+/** Writes into zeroed bytes, and returns the offset after the value. */
+function writeValue(bytes: Buffer, start: number, value: AttributeValue): number {
+  if (typeof value === "number") return bytes.writeUInt32LE(value >>> 0, start);
+  if (typeof value === "string") return start + bytes.write(value, start) + 1;
+  if (value instanceof Uint8Array) {
+    bytes.set(value, start);
+    return start + value.length;
   }
-  return typeof value === "string" ? Buffer.from(`${value}\0`) : Buffer.from(value);
+  let at = start;
+  for (const [type, inner] of value) {
+    if (inner === undefined) continue;
+    const length = writeValue(bytes, at + 4, inner) - at;
+    bytes.writeUInt16LE(length, at);
+    bytes.writeUInt16LE(Array.isArray(inner) ? type | NESTED : type, at + 2);
+    at += aligned(length);
+  }
+  return at;
 }
 
 /** Encodes one message with its sequence number and trailing padding. */
 export function encodeMessage(message: NetlinkMessage, sequence: number): Buffer {
-  const attributes = encodeAttributes(message.attributes);
-  const length = HEADER_BYTES + message.header.length + attributes.length;
-  const bytes = Buffer.alloc(aligned(length));
+  const length = HEADER_BYTES + message.header.length + sizeOf(message.attributes);
+  const bytes = zeroed(aligned(length));
   bytes.writeUInt32LE(length, 0);
   bytes.writeUInt16LE(message.type, 4);
   bytes.writeUInt16LE(message.flags | FLAGS.REQUEST, 6);
   bytes.writeUInt32LE(sequence, 8);
   bytes.set(message.header, HEADER_BYTES);
-  attributes.copy(bytes, HEADER_BYTES + message.header.length);
+  writeValue(bytes, HEADER_BYTES + message.header.length, message.attributes);
   return bytes;
 }
 
