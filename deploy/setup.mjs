@@ -371,9 +371,14 @@ await complete(
   step({
     name: "native build",
     inputs: nativeSources,
-    outputs: ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "tsswarm-supervisor", "httpd"].map(
-      (name) => `native/build/${name}`,
-    ),
+    outputs: [
+      "tsswarm-shim",
+      "tsswarm-init",
+      "tsswarm-volume",
+      "tsswarm-supervisor",
+      "tsswarm-network.so",
+      "httpd",
+    ].map((name) => `native/build/${name}`),
     make: () => run("make", ["-s", `-j${cpus().length || 1}`, "-C", "native"]),
   }),
 );

@@ -1,4 +1,5 @@
-# Builds the static binaries tsswarm-shim, tsswarm-init, tsswarm-volume and tsswarm-supervisor in native/build.
+# Builds the static binaries tsswarm-shim, tsswarm-init, tsswarm-volume and tsswarm-supervisor, and the shared library
+# tsswarm-network.so, in native/build.
 # "sanitize" adds an ASan and UBSan shim. A cross build sets CC, and OUT to a directory below build.
 CC = gcc
 OUT = build
@@ -10,10 +11,11 @@ SHIM = $(OUT)/tsswarm-shim
 INIT = $(OUT)/tsswarm-init
 VOLUME = $(OUT)/tsswarm-volume
 SUPERVISOR = $(OUT)/tsswarm-supervisor
+NETWORK = $(OUT)/tsswarm-network.so
 # Shim code that the volume helper reuses to mount an image, resolve paths in it and confine programs.
 VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,capabilities error overlay plan resolve seccomp separate sync userns util)
 
-all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) testroot
+all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) $(NETWORK) testroot
 
 testroot:
 	$(MAKE) -C testroot
@@ -33,6 +35,12 @@ $(SUPERVISOR): $(wildcard supervisor/*.[ch]) Makefile
 	@mkdir -p $(OUT)
 	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ $(wildcard supervisor/*.c)
 
+# Without the C library at link time, its symbols have no versions, and resolve in whichever glibc Node runs with.
+$(NETWORK): $(wildcard network/thread/*.[ch]) Makefile
+	@mkdir -p $(OUT)
+	$(CC) $(WARN) $(CFLAGS) -shared -nostdlib -fPIC -fvisibility=hidden -fno-strict-aliasing -Wl,-z,now,-z,nodelete,-s \
+		-o $@ $(wildcard network/thread/*.c)
+
 $(OUT)/obj/%.o: shim/%.c $(wildcard shim/*.h) Makefile
 	@mkdir -p $(OUT)/obj
 	$(CC) $(WARN) $(CFLAGS) -ffunction-sections -fdata-sections -c -o $@ $<
@@ -44,7 +52,8 @@ $(OUT)/tsswarm-shim-sanitize: $(SOURCES) $(wildcard shim/*.h)
 	$(CC) $(WARN) -Wno-format-truncation -g -O1 -fsanitize=address,undefined -fno-omit-frame-pointer -o $@ $(SOURCES)
 
 format:
-	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h supervisor/*.[ch] testroot/*.c testroot/*.h
+	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h supervisor/*.[ch] network/thread/*.[ch] \
+		testroot/*.c testroot/*.h
 
 clean:
 	rm -rf build

@@ -23,6 +23,11 @@ export function defaultSupervisorPath(): string {
   return builtProgram("tsswarm-supervisor");
 }
 
+/** The shared library with the network thread. */
+export function networkLibraryPath(): string {
+  return builtProgram("tsswarm-network.so");
+}
+
 function builtProgram(name: string): string {
   const bundled = join(import.meta.dirname, name);
   return existsSync(bundled) ? bundled : join(import.meta.dirname, "build", name);

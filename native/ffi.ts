@@ -1,5 +1,5 @@
 // Loads the C library through koffi, declares typed functions, and converts errno to SwarmError. Only non-blocking
-// calls may run on the main thread. Calls that can sleep belong in a Worker, never in koffi's `.async`.
+// calls may run on the main thread. Calls that can sleep belong in another thread, never in koffi's `.async`.
 
 import { createRequire } from "node:module";
 import { constants } from "node:os";
@@ -27,6 +27,11 @@ export function libc<Call extends (...args: never[]) => unknown>(prototype: stri
     savedErrno = threadErrno();
     return result;
   }) as Call;
+}
+
+/** Declares a function without parameters in one of our own shared libraries. */
+export function libraryFunction(path: string, prototype: string): () => number {
+  return koffi.load(path).func(prototype) as () => number;
 }
 
 /** Returns the address of a Buffer's data, for structures that contain pointers. */

@@ -58,6 +58,7 @@ export { socketPair } from "./socket-pair.ts";
 export { socketPath } from "./socket-path.ts";
 export { hasUnreadBytes, setSendQueueSize } from "./socket-queue.ts";
 export { releaseMemoryWhenIdle, threadMemory } from "./idle-memory.ts";
+export { loadNetworkLibrary } from "./network/thread/thread.ts";
 export { sdNotify } from "./notify.ts";
 export { type NetworkJob, NetworkWorker } from "./network/network.ts";
 export { type PacketHandler, PacketListener } from "./network/packet-listener.ts";

@@ -1,4 +1,4 @@
-// Reads and writes sysctls in the host's network namespace. The network Worker handles other namespaces.
+// Reads and writes sysctls in the host's network namespace. The network thread handles other namespaces.
 
 import { readFile, writeFile } from "node:fs/promises";
 

@@ -5,7 +5,14 @@ import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
 import type { AgentComponents } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
-import { disableCoreDumps, sdNotify, findHaproxy, releaseMemoryWhenIdle, threadMemory } from "../../native/index.ts";
+import {
+  disableCoreDumps,
+  sdNotify,
+  findHaproxy,
+  loadNetworkLibrary,
+  releaseMemoryWhenIdle,
+  threadMemory,
+} from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SHUTDOWN_VARIABLE, saveDaemonArguments } from "../../proto/base/daemon-arguments.ts";
@@ -41,6 +48,7 @@ const ROUTER_STOP_MS = 5_000;
 
 async function serve(options: DaemonOptions, settings: object): Promise<void> {
   disableCoreDumps();
+  loadNetworkLibrary();
   const logger = createLogger({
     component: "tsswarmd",
     level: options.logLevel,

@@ -34,7 +34,6 @@ export async function bundleDaemon(common: BuildOptions): Promise<void> {
       "copy-worker": "agent/builder/copy/copy-worker.ts",
       "files-worker": "native/files/files-worker.ts",
       "layer-worker": "native/tar/layer-worker.ts",
-      "network-worker": "native/network/network-worker.ts",
     },
     splitting: true,
     format: "esm",

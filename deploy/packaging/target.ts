@@ -42,7 +42,7 @@ export async function addTargetFiles(dist: string, target: Target): Promise<void
   rmSync(join(dist, "node_modules"), { recursive: true, force: true });
   cpSync(join(ROOT, "node_modules/koffi"), join(dist, "node_modules/koffi"), options);
   cpSync(join(modules, library), join(dist, "node_modules", library), options);
-  for (const name of ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "tsswarm-supervisor"])
+  for (const name of ["tsswarm-shim", "tsswarm-init", "tsswarm-volume", "tsswarm-supervisor", "tsswarm-network.so"])
     cpSync(join(binaries, name), join(dist, "build", name));
   const httpdPath = join(binaries, "httpd");
   await buildDemoImage({ outDir: dist, busyboxPath: busybox, httpdPath, architecture, licenses });

@@ -1,21 +1,30 @@
-// The client for the network Worker, which runs jobs in order. The Worker starts with the first job and lives as long
-// as the daemon. Messages in both directions are serialized first, because `postMessage` would copy the whole pool that
-// a small Buffer is a slice of.
+// Runs netlink calls and everything that enters a network namespace on the network thread, in order. They can block on
+// the kernel's network lock. The thread starts with the first job.
 
-import { stat } from "node:fs/promises";
-import { deserialize, serialize } from "node:v8";
-import { Worker } from "node:worker_threads";
-import { assert } from "../../proto/base/assert.ts";
-import { type ErrorCode, SwarmError } from "../../proto/base/errors.ts";
+import { closeSync, mkdirSync, openSync } from "node:fs";
+import { dirname } from "node:path";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { type NetlinkBatch, answersOf, collectReplies, encodeBatch } from "./netlink-batch.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
-import type {
-  ClientSocketRequest,
-  HeldPort,
-  OpenedSockets,
-  ProbeSocket,
-  ProbeSocketRequest,
-  SocketsRequest,
+import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-replies.ts";
+import { listenMessages } from "./packet-queue.ts";
+import {
+  type ClientSocketRequest,
+  type HeldPort,
+  type OpenedSockets,
+  type ProbeSocket,
+  type ProbeSocketRequest,
+  type SocketArguments,
+  type SocketsRequest,
+  bindHeldPort,
+  bindListener,
+  bindProbe,
+  bindSockets,
+  familyOf,
+  socketArguments,
 } from "./sockets.ts";
+import { STEP, type Step, type StepResult, resultAt } from "./thread/steps.ts";
+import { NetworkThread } from "./thread/thread.ts";
 
 export interface NetworkJob {
   readonly protocol: "route" | "nftables" | "generic" | "sockets";
@@ -48,152 +57,146 @@ export type NamespaceAction =
       readonly settings: readonly (readonly [name: string, value: string])[];
     };
 
-export type NetworkRequest =
-  | { readonly kind: "run"; readonly id: number; readonly jobs: readonly NetworkJob[] }
-  | { readonly kind: "act"; readonly id: number; readonly act: NamespaceAction }
-  | { readonly kind: "open"; readonly id: number; readonly pid: number; readonly socket: SocketsRequest }
-  | { readonly kind: "openProbe"; readonly id: number; readonly path?: string; readonly socket: ProbeSocketRequest }
-  | ({ readonly kind: "openCall"; readonly id: number; readonly socket: ClientSocketRequest } & NamespaceSelector)
-  | { readonly kind: "openListener"; readonly id: number; readonly path: string; readonly port: number }
-  | { readonly kind: "openQueue"; readonly id: number; readonly pid: number; readonly queue: number }
-  | { readonly kind: "hold"; readonly id: number; readonly port: HeldPort }
-  | { readonly kind: "stop" };
-
-export type NetworkReply =
-  | { readonly kind: "done"; readonly id: number; readonly results: readonly (readonly ReceivedMessage[])[] }
-  | { readonly kind: "acted"; readonly id: number; readonly changed: readonly string[] }
-  | { readonly kind: "opened"; readonly id: number; readonly sockets: OpenedSockets }
-  | { readonly kind: "openedProbe"; readonly id: number; readonly socket: ProbeSocket }
-  | { readonly kind: "held"; readonly id: number; readonly fd: number | undefined }
-  | {
-      readonly kind: "failed";
-      readonly id: number;
-      readonly code: ErrorCode;
-      readonly message: string;
-      readonly details: Readonly<Record<string, string>>;
-    };
-
-interface Waiting {
-  readonly resolve: (answer: Exclude<NetworkReply, { readonly kind: "failed" }>) => void;
-  readonly reject: (error: unknown) => void;
-}
-
-/** The limit on pending requests. Further ones are rejected. */
-const WAITING_MAX = 10_000;
+const LINK_NAMESPACE_FD = 28;
+const PROTOCOLS: Readonly<Record<NetworkJob["protocol"], number>> = {
+  route: NETLINK_ROUTE,
+  nftables: NETLINK_NETFILTER,
+  generic: NETLINK_GENERIC,
+  sockets: NETLINK_SOCK_DIAG,
+};
 
 export class NetworkWorker {
-  readonly #waiting: Map<number, Waiting> = new Map();
-  #worker: Worker | undefined;
-  #nextId = 1;
+  #thread: NetworkThread | undefined;
 
   /** Runs the jobs in order, stopping at the first error and throwing it. */
   async run(jobs: readonly NetworkJob[]): Promise<readonly (readonly ReceivedMessage[])[]> {
-    const answer = await this.#request((id) => ({ kind: "run", id, jobs }));
-    return answer.kind === "done" ? answer.results : [];
+    const targets: number[] = [];
+    const encode = ({ into, messages, protocol }: NetworkJob): NetlinkBatch => {
+      if (into === undefined) return encodeBatch(PROTOCOLS[protocol], messages);
+      const fd = openSync(into, "r");
+      targets.push(fd);
+      return encodeBatch(
+        PROTOCOLS[protocol],
+        messages.map((message) => ({ ...message, attributes: [...message.attributes, [LINK_NAMESPACE_FD, fd]] })),
+      );
+    };
+    try {
+      const steps = withSwarmErrors(() => jobs.map((job) => netlinkStep(encode(job), job)));
+      const results = await this.#run(steps);
+      return steps.map(({ batch }, index) => answersOf(collectReplies(batch, resultAt(results, index).data)));
+    } finally {
+      for (const fd of targets) closeSync(fd);
+    }
   }
 
   /** Returns the paths or sysctl names that changed. */
   async act(act: NamespaceAction): Promise<readonly string[]> {
-    const answer = await this.#request((id) => ({ kind: "act", id, act }));
-    return answer.kind === "acted" ? answer.changed : [];
+    if (act.kind === "pin") withSwarmErrors(() => mkdirSync(dirname(act.path), { recursive: true, mode: 0o700 }));
+    const steps = actionSteps(act);
+    const results = await this.#run(steps);
+    return steps.filter((_, index) => resultAt(results, index).value === 1).map(({ name }) => name);
   }
 
   /** Opens a UDP socket and a listening TCP socket in a process's network namespace. */
-  async openSockets({ pid, ...socket }: SocketsRequest & { readonly pid: number }): Promise<OpenedSockets> {
-    const answer = await this.#request((id) => ({ kind: "open", id, pid, socket }));
-    assert(answer.kind === "opened", "the Worker's reply matches the request");
-    return answer.sockets;
+  openSockets(request: SocketsRequest & { readonly pid: number }): Promise<OpenedSockets> {
+    const family = familyOf(request.address);
+    const sockets = (["udp", "tcp"] as const).map((protocol) => socketArguments({ protocol, family }));
+    return this.#open({ pid: request.pid }, sockets, (udpFd, tcpFd) => bindSockets({ udpFd, tcpFd }, request));
   }
 
   /** Opens a probe socket in the network namespace pinned at `path`, or else in the daemon's. */
-  async openProbe({ path, ...socket }: ProbeSocketRequest & { readonly path?: string }): Promise<ProbeSocket> {
-    const place = path === undefined ? {} : { path };
-    const answer = await this.#request((id) => ({ kind: "openProbe", id, ...place, socket }));
-    assert(answer.kind === "openedProbe", "the Worker's reply matches the request");
-    return answer.socket;
+  openProbe(request: ProbeSocketRequest & { readonly path?: string }): Promise<ProbeSocket> {
+    const socket = socketArguments({ protocol: "udp", family: familyOf(request.address) });
+    return this.#open(request, [socket], (fd) => bindProbe(fd, request));
   }
 
   /** Opens a client socket in a network namespace. The caller must close the file descriptor. */
-  async openCall({ family, protocol, ...namespace }: ClientSocketRequest & NamespaceSelector): Promise<number> {
-    const answer = await this.#request((id) => ({ kind: "openCall", id, ...namespace, socket: { family, protocol } }));
-    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
-    return answer.fd;
+  openCall(request: ClientSocketRequest & NamespaceSelector): Promise<number> {
+    return this.#open(request, [socketArguments(request)], (fd) => fd);
   }
 
   /** Listens on a TCP port in the network namespace pinned at `path`. The caller must close the file descriptor. */
-  async openListener({ path, port }: { readonly path: string; readonly port: number }): Promise<number> {
-    const answer = await this.#request((id) => ({ kind: "openListener", id, path, port }));
-    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
-    return answer.fd;
+  openListener(request: { readonly path: string; readonly port: number }): Promise<number> {
+    return this.#open(request, [socketArguments({ protocol: "tcp", family: "v4" })], (fd) => bindListener(fd, request));
   }
 
   /**
    * Opens a netlink socket bound to a packet queue in a process's namespace. The caller must close the file descriptor.
    */
   async openQueue({ pid, queue }: { readonly pid: number; readonly queue: number }): Promise<number> {
-    const answer = await this.#request((id) => ({ kind: "openQueue", id, pid, queue }));
-    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
-    return answer.fd;
+    const batch = encodeBatch(NETLINK_NETFILTER, listenMessages(queue));
+    const { data, value } = resultAt(await this.#run([{ ...netlinkStep(batch, { pid }), kind: STEP.LISTEN }]), 0);
+    answersOf(collectReplies(batch, data));
+    return value;
   }
 
   /**
    * Binds a host port. The caller must close the file descriptor. Returns undefined if the kernel lacks the protocol.
    */
   async holdPort(port: HeldPort): Promise<number | undefined> {
-    const answer = await this.#request((id) => ({ kind: "hold", id, port }));
-    assert(answer.kind === "held", "the Worker's reply matches the request");
-    return answer.fd;
+    try {
+      return await this.#open({}, [socketArguments({ ...port, family: "v4" })], (fd) => bindHeldPort(fd, port));
+    } catch (error) {
+      if (isSwarmError(error) && error.details["errno"] === "EPROTONOSUPPORT") return undefined;
+      throw error;
+    }
   }
 
-  async #request(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkReply, { readonly kind: "failed" }>> {
-    if (this.#waiting.size >= WAITING_MAX)
-      throw new SwarmError("ResourceExhausted", `too many pending network operations (limit ${WAITING_MAX})`);
-    // libuv's pool threads inherit the namespace of the pool's first user, which must be the main thread.
-    if (this.#worker === undefined) await stat("/");
-    const worker = (this.#worker ??= this.#start());
-    const id = this.#nextId++;
-    // A pending request must keep the process alive, because a starting daemon has nothing else that does.
-    worker.ref();
-    return new Promise((resolve, reject) => {
-      this.#waiting.set(id, { resolve, reject });
-      worker.postMessage(serialize(request(id)));
-    });
-  }
-
-  /** Stops the Worker after it has finished its pending jobs. */
+  /** Stops the thread after it has finished its pending jobs. */
   async stop(): Promise<void> {
-    const worker = this.#worker;
-    if (worker === undefined) return;
-    this.#worker = undefined;
-    worker.ref();
-    const ended = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
-    worker.postMessage(serialize({ kind: "stop" } satisfies NetworkRequest));
-    await ended;
+    await this.#thread?.stop();
   }
 
-  #start(): Worker {
-    const name = import.meta.url.endsWith(".ts") ? "./network-worker.ts" : "./network-worker.js";
-    const worker = new Worker(new URL(name, import.meta.url), { name: "tsswarm-network" });
-    worker.on("message", (bytes: Uint8Array) => {
-      const answer = deserialize(bytes) as NetworkReply;
-      const waiting = this.#waiting.get(answer.id);
-      this.#waiting.delete(answer.id);
-      if (this.#waiting.size === 0 && this.#worker === worker) worker.unref();
-      if (answer.kind === "failed")
-        waiting?.reject(new SwarmError(answer.code, answer.message, { details: answer.details }));
-      else waiting?.resolve(answer);
-    });
-    worker.on("error", (error) => this.#fail(worker, error));
-    worker.on("exit", () => this.#fail(worker, new Error("the network Worker exited")));
-    return worker;
+  /** Closes all the sockets if one cannot be opened or `bind` throws. */
+  async #open<T>(
+    selector: NamespaceSelector,
+    sockets: readonly SocketArguments[],
+    bind: (...fds: number[]) => T,
+  ): Promise<T> {
+    const namespace = namespaceFile(selector);
+    const results = await this.#run(sockets.map((args) => ({ kind: STEP.SOCKET, args, namespace })));
+    try {
+      return withSwarmErrors(() => bind(...results.map((_, index) => resultAt(results, index).value)));
+    } catch (error) {
+      for (const result of results) if (result.error === undefined) closeSync(result.value);
+      throw error;
+    }
   }
 
-  /** Ignores the failure of a Worker that has already been replaced. */
-  #fail(worker: Worker, error: unknown): void {
-    if (this.#worker !== undefined && this.#worker !== worker) return;
-    this.#worker = undefined;
-    for (const waiting of this.#waiting.values())
-      waiting.reject(new SwarmError("Internal", "the network Worker failed", { cause: error }));
-    this.#waiting.clear();
+  #run(steps: readonly Step[]): Promise<readonly StepResult[]> {
+    if (this.#thread?.isOpen !== true) this.#thread = NetworkThread.start();
+    return this.#thread.run(steps);
+  }
+}
+
+function namespaceFile({ path, pid }: NamespaceSelector): string | undefined {
+  // The thread would take an empty path for the daemon's own namespace.
+  if (path === "") throw new SwarmError("Internal", "the path of a network namespace is empty");
+  return path ?? (pid === undefined ? undefined : `/proc/${pid}/ns/net`);
+}
+
+function netlinkStep(batch: NetlinkBatch, selector: NamespaceSelector): Step & { readonly batch: NetlinkBatch } {
+  const args = [batch.protocol, batch.waiting.size, batch.attempts] as const;
+  return { kind: STEP.NETLINK, args, namespace: namespaceFile(selector), data: batch.bytes, batch };
+}
+
+function actionSteps(act: NamespaceAction): readonly (Step & { readonly name: string })[] {
+  if (act.kind !== "set") return [{ kind: act.kind === "pin" ? STEP.PIN : STEP.UNPIN, path: act.path, name: act.path }];
+  const namespace = namespaceFile(act);
+  return act.settings.map(([name, value]) => ({
+    kind: STEP.SYSCTL,
+    namespace,
+    path: `/proc/sys/${name}`,
+    data: Buffer.from(value),
+    name,
+  }));
+}
+
+/** Callers retry or report a SwarmError, such as for a missing file or an attribute that is too long. */
+function withSwarmErrors<T>(action: () => T): T {
+  try {
+    return action();
+  } catch (error) {
+    throw isSwarmError(error) ? error : new SwarmError("Internal", errorText(error), { cause: error });
   }
 }

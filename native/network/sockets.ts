@@ -1,8 +1,8 @@
-// Opens sockets for the network Worker. A socket stays in the network namespace where it was opened, whichever thread
-// uses it.
+// Configures and binds the sockets that the network thread opens. A socket stays in the network namespace where it was
+// opened, whichever thread uses it.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
-import { check, errnoName, lastErrno, libc } from "../ffi.ts";
+import { check, libc } from "../ffi.ts";
 import { ipBytes } from "../../proto/base/ip.ts";
 
 /** File descriptors with their bound ports. The caller must close them. */
@@ -52,8 +52,8 @@ const SO_LINGER = 13;
 const SO_BINDTODEVICE = 25;
 /** Per family: the socket option level, the IP_MTU_DISCOVER number, and the size and address offset of its sockaddr. */
 const OF_FAMILY = {
-  [AF_INET]: { level: 0, mtuDiscover: 10, bytes: 16, addressAt: 4 },
-  [AF_INET6]: { level: 41, mtuDiscover: 23, bytes: 28, addressAt: 8 },
+  v4: { domain: AF_INET, level: 0, mtuDiscover: 10, bytes: 16, addressAt: 4 },
+  v6: { domain: AF_INET6, level: 41, mtuDiscover: 23, bytes: 28, addressAt: 8 },
 } as const;
 /** Sets "don't fragment" and ignores the cached path MTU. */
 const PMTUDISC_PROBE = 3;
@@ -63,9 +63,6 @@ const DATAGRAM = 2;
 const FLAGS = 0o2000000 | 0o4000;
 const BACKLOG = 64;
 
-const socket = libc<(family: number, type: number, protocol: number) => number>(
-  "int socket(int family, int type, int protocol)",
-);
 const bind = libc<(fd: number, address: Buffer, length: number) => number>(
   "int bind(int fd, const void *address, unsigned int length)",
 );
@@ -76,7 +73,6 @@ const getsockname = libc<(fd: number, address: Buffer, length: Buffer) => number
 const setsockopt = libc<(fd: number, level: number, name: number, value: Buffer, length: number) => number>(
   "int setsockopt(int fd, int level, int name, const void *value, unsigned int length)",
 );
-const close = libc<(fd: number) => number>("int close(int fd)");
 
 /** Where to open a UDP and a listening TCP socket. */
 export interface SocketsRequest {
@@ -86,16 +82,31 @@ export interface SocketsRequest {
   readonly udpPort?: number | undefined;
 }
 
-/** Opens a UDP and a TCP socket in the calling thread's network namespace. */
-export function openSockets({ address, udpPort }: SocketsRequest): OpenedSockets {
-  const udp = openAt(address, udpPort) ?? open(DATAGRAM, address);
-  try {
-    const tcp = open(STREAM, address, { prepare: resetOnClose });
-    return { udpFd: udp.fd, udpPort: udp.port, tcpFd: tcp.fd, tcpPort: tcp.port };
-  } catch (error) {
-    close(udp.fd);
-    throw error;
-  }
+export type SocketArguments = readonly [family: number, type: number, protocol: number];
+
+/** A number is the IP protocol of a stream socket. */
+export function socketArguments({
+  protocol,
+  family,
+}: {
+  readonly protocol: ClientSocketRequest["protocol"] | number;
+  readonly family: ClientSocketRequest["family"];
+}): SocketArguments {
+  const { domain } = OF_FAMILY[family];
+  if (typeof protocol === "number") return [domain, STREAM | FLAGS, protocol];
+  return [domain, (protocol === "tcp" ? STREAM : DATAGRAM) | FLAGS, protocol === "icmp" ? IPPROTO_ICMP : 0];
+}
+
+export function familyOf(address: string): ClientSocketRequest["family"] {
+  return address.includes(":") ? "v6" : "v4";
+}
+
+export function bindSockets(
+  { udpFd, tcpFd }: Pick<OpenedSockets, "udpFd" | "tcpFd">,
+  { address, udpPort = 0 }: SocketsRequest,
+): OpenedSockets {
+  resetOnClose(tcpFd);
+  return { udpFd, udpPort: bindPreferred(udpFd, address, udpPort), tcpFd, tcpPort: listenOn(tcpFd, address, 0) };
 }
 
 /**
@@ -108,92 +119,65 @@ function resetOnClose(fd: number): void {
   check(setsockopt(fd, SOL_SOCKET, SO_LINGER, linger, linger.length), "cannot set SO_LINGER on a socket");
 }
 
-/** Opens the socket in the calling thread's network namespace. */
-export function openProbeSocket({ address, device, port = 0 }: ProbeSocketRequest): ProbeSocket {
-  const prepare = (fd: number, family: Family): void => {
-    const { level, mtuDiscover } = OF_FAMILY[family];
-    const value = Buffer.alloc(4);
-    value.writeInt32LE(PMTUDISC_PROBE);
-    check(setsockopt(fd, level, mtuDiscover, value, value.length), "cannot disable fragmentation on a socket");
-    if (device === undefined) return;
+export function bindProbe(fd: number, { address, device, port = 0 }: ProbeSocketRequest): ProbeSocket {
+  const { level, mtuDiscover } = OF_FAMILY[familyOf(address)];
+  const value = Buffer.alloc(4);
+  value.writeInt32LE(PMTUDISC_PROBE);
+  check(setsockopt(fd, level, mtuDiscover, value, value.length), "cannot disable fragmentation on a socket");
+  if (device !== undefined) {
     const name = Buffer.from(`${device}\0`);
     check(setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length), `cannot bind a socket to device ${device}`);
-  };
-  return open(DATAGRAM, address, { port, prepare });
+  }
+  return { fd, port: bindTo(fd, address, port) };
 }
 
-/** Opens an unbound, unconnected socket in the calling thread's network namespace. The caller must close it. */
-export function openClientSocket({ protocol, family }: ClientSocketRequest): number {
-  const type = protocol === "tcp" ? STREAM : DATAGRAM;
-  const number = protocol === "icmp" ? IPPROTO_ICMP : 0;
-  return check(socket(family === "v4" ? AF_INET : AF_INET6, type | FLAGS, number), "cannot open a socket");
+/** Listens on a TCP port of all IPv4 addresses. Returns `fd`. */
+export function bindListener(fd: number, { port }: { readonly port: number }): number {
+  const on = Buffer.alloc(4);
+  on.writeInt32LE(1);
+  check(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, on, on.length), "cannot set SO_REUSEADDR on a socket");
+  listenOn(fd, "0.0.0.0", port);
+  return fd;
 }
 
-/** Listens on a TCP port of all IPv4 addresses in the calling thread's network namespace. The caller must close it. */
-export function openListener(port: number): number {
-  const prepare = (fd: number): void => {
-    const on = Buffer.alloc(4);
-    on.writeInt32LE(1);
-    check(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, on, on.length), "cannot set SO_REUSEADDR on a socket");
-  };
-  return open(STREAM, "0.0.0.0", { port, prepare }).fd;
+/** Reserves a port on all IPv4 addresses by binding an idle socket. Returns `fd`. */
+export function bindHeldPort(fd: number, { protocol, port }: HeldPort): number {
+  const name = socketAddress("0.0.0.0", port);
+  check(bind(fd, name, name.length), `cannot bind port ${port} of protocol ${protocol}`);
+  return fd;
 }
 
-/**
- * Reserves a port on all IPv4 addresses by binding an idle socket in the calling thread's network namespace. The caller
- * must close it. Returns undefined if the kernel lacks the protocol, in which case no process can have the port.
- */
-export function holdPort({ protocol, port }: HeldPort): number | undefined {
-  const fd = socket(AF_INET, STREAM | FLAGS, protocol);
-  if (fd < 0 && errnoName(lastErrno()) === "EPROTONOSUPPORT") return undefined;
-  check(fd, `cannot open a socket of protocol ${protocol}`);
-  const name = Buffer.alloc(OF_FAMILY[AF_INET].bytes);
-  name.writeUInt16LE(AF_INET);
+/** Lets the kernel choose a port if this one is in use. */
+function bindPreferred(fd: number, address: string, port: number): number {
+  try {
+    return bindTo(fd, address, port);
+  } catch (error) {
+    if (isSwarmError(error) && error.details["errno"] === "EADDRINUSE") return bindTo(fd, address, 0);
+    throw error;
+  }
+}
+
+function listenOn(fd: number, address: string, port: number): number {
+  const bound = bindTo(fd, address, port);
+  check(listen(fd, BACKLOG), `cannot listen on ${address}`);
+  return bound;
+}
+
+/** Returns the bound port. */
+function bindTo(fd: number, address: string, port: number): number {
+  const name = socketAddress(address, port);
+  check(bind(fd, name, name.length), `cannot bind a socket to ${address}`);
+  const length = Buffer.alloc(4);
+  length.writeUInt32LE(name.length);
+  check(getsockname(fd, name, length), "cannot read a socket's address");
+  return name.readUInt16BE(2);
+}
+
+function socketAddress(address: string, port: number): Buffer {
+  const { addressAt, bytes, domain } = OF_FAMILY[familyOf(address)];
+  const name = Buffer.alloc(bytes);
+  name.writeUInt16LE(domain);
   name.writeUInt16BE(port, 2);
-  try {
-    check(bind(fd, name, name.length), `cannot bind port ${port} of protocol ${protocol}`);
-    return fd;
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
-}
-
-/** Opens a UDP socket on this port, or returns undefined if it is in use. */
-function openAt(address: string, port: number | undefined): ReturnType<typeof open> | undefined {
-  if (port === undefined) return undefined;
-  try {
-    return open(DATAGRAM, address, { port });
-  } catch (error) {
-    if (isSwarmError(error) && error.details["errno"] === "EADDRINUSE") return undefined;
-    throw error;
-  }
-}
-
-type Family = keyof typeof OF_FAMILY;
-
-function open(
-  type: number,
-  address: string,
-  { port = 0, prepare }: { readonly port?: number; readonly prepare?: (fd: number, family: Family) => void } = {},
-): { readonly fd: number; readonly port: number } {
-  const family = address.includes(":") ? AF_INET6 : AF_INET;
-  const { addressAt, bytes } = OF_FAMILY[family];
-  const fd = check(socket(family, type | FLAGS, 0), "cannot open a socket");
-  try {
-    prepare?.(fd, family);
-    const name = Buffer.alloc(bytes);
-    name.writeUInt16LE(family);
-    name.writeUInt16BE(port, 2);
-    name.set(ipBytes(address), addressAt);
-    check(bind(fd, name, name.length), `cannot bind a socket to ${address}`);
-    if (type === STREAM) check(listen(fd, BACKLOG), `cannot listen on ${address}`);
-    const length = Buffer.alloc(4);
-    length.writeUInt32LE(bytes);
-    check(getsockname(fd, name, length), "cannot read a socket's address");
-    return { fd, port: name.readUInt16BE(2) };
-  } catch (error) {
-    close(fd);
-    throw error;
-  }
+  name.set(ipBytes(address), addressAt);
+  return name;
 }

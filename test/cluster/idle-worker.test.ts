@@ -84,6 +84,6 @@ test("Node's fetch and web streams are not loaded", () => {
   );
 });
 
-test("only the network has a worker thread", () => {
-  assert.equal(loaded.workerThreads, 1);
+test("no worker thread runs", () => {
+  assert.equal(loaded.workerThreads, 0);
 });

@@ -7,11 +7,13 @@ import { closeSync, fstatSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { SocketHolder, copySocket, hasSocket } from "../../../native/index.ts";
-import { openSockets } from "../../../native/network/sockets.ts";
+import { bindSockets } from "../../../native/network/sockets.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
+import { openSocket } from "../../support/open-socket.ts";
 
 function hold(logPath: string, onLost: () => void) {
-  const { tcpFd, udpFd: fd, udpPort: port } = openSockets({ address: "127.0.0.1" });
+  const fds = { udpFd: openSocket("udp"), tcpFd: openSocket("tcp") };
+  const { tcpFd, udpFd: fd, udpPort: port } = bindSockets(fds, { address: "127.0.0.1" });
   const socket = { fd, inode: fstatSync(fd).ino };
   const echo = `const socket = require("node:dgram").createSocket("udp4").bind({ fd: ${fd} });
     socket.on("message", (bytes, from) => socket.send(bytes, from.port, from.address, () => process.exit()));`;

@@ -14,7 +14,7 @@ import { namesOf } from "../../../../agent/network/dns/records.ts";
 import { findName } from "../../../../agent/network/dns/network-names.ts";
 import { AnswerRotation } from "../../../../agent/network/dns/rotation.ts";
 import type { NetworkTable } from "../../../../agent/network/component.ts";
-import { openClientSocket } from "../../../../native/network/sockets.ts";
+import { openSocket } from "../../../support/open-socket.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../../proto/gen/specs.ts";
@@ -235,7 +235,7 @@ test("a query that gets its socket after its timeout closes it and finishes", { 
     const to = { servers: ["127.0.0.1"], udp: protocol === "udp", from };
     const failed = assert.rejects(forwarder.query(encode(ask("a.example")), to), { code: "Unavailable" });
     await clock.advance(2_100);
-    const fd = openClientSocket({ protocol, family: "v4" });
+    const fd = openSocket(protocol);
     late.resolve(fd);
     await failed;
     assert.throws(() => fstatSync(fd), { code: "EBADF" }, protocol);

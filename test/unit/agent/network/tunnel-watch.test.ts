@@ -10,7 +10,8 @@ import { TOKEN_BYTES } from "../../../../agent/network/path/probe-packet.ts";
 import { ProbeSocket } from "../../../../agent/network/path/probe-socket.ts";
 import { TunnelWatch } from "../../../../agent/network/path/tunnel-watch.ts";
 import { NetworkWorker } from "../../../../native/index.ts";
-import { openProbeSocket } from "../../../../native/network/sockets.ts";
+import { bindProbe } from "../../../../native/network/sockets.ts";
+import { openSocket } from "../../../support/open-socket.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NodeEntry } from "../../../../proto/gen/networks.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
@@ -24,7 +25,7 @@ class Worker extends NetworkWorker {
   override async openProbe({ address }: { readonly address: string }): ReturnType<NetworkWorker["openProbe"]> {
     this.opened += 1;
     await settled();
-    return openProbeSocket({ address, port: PORT });
+    return bindProbe(openSocket("udp"), { address, port: PORT });
   }
 }
 
@@ -41,7 +42,7 @@ function openNode(t: TestContext) {
   });
   const startPeer = (): void => {
     const address = `${subnet}.2`;
-    const { fd } = openProbeSocket({ address, port: PORT });
+    const { fd } = bindProbe(openSocket("udp"), { address, port: PORT });
     const peer = new ProbeSocket({ fd, address, token: new Uint8Array(TOKEN_BYTES), number: 0, clock });
     t.after(() => peer.close());
   };

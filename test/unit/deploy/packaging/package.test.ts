@@ -58,7 +58,7 @@ test("the package has the programs, the launchers, the demo image, the unit and 
   );
   for (const path of [...programs, "deploy/bin/tsswarm", "deploy/bin/tsswarmd"])
     assert.equal((modes.get(path) ?? 0) & 0o111, 0o111, `${path} is missing or cannot be run`);
-  const workers = ["network", "layer"].map((name) => `dist/${name}-worker.js`);
+  const workers = ["dist/build/tsswarm-network.so", "dist/layer-worker.js"];
   const units = ["deploy/tsswarmd.service", "deploy/tsswarm-shutdown.service"];
   const others = ["dist/demo-image.tar", "dist/dashboard-server.js", ...units, "LICENSE", "README.md", TERMS];
   for (const path of [...workers, ...others]) assert.ok(modes.has(path), `${path} is missing`);
