@@ -86,9 +86,10 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
       ...ofFamily(family),
       ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
       ...[payload(UDP_PORT, R.A), compare(R.A, u16be(dataPathPort))],
-      ...ofCluster,
+      // The sender comes first, so that packets from nodes need only one lookup.
       payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
+      ...ofCluster,
       verdict(VERDICT.DROP),
     ],
   });

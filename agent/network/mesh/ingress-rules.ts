@@ -20,6 +20,7 @@ import {
   hostU32,
   lengthOf,
   ofFamily,
+  outside,
   within,
 } from "../rule-helpers.ts";
 import { MESH } from "./constants.ts";
@@ -83,8 +84,8 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
     statements.inSet({ name: LOCAL[family].set, from: R.A }),
   ];
   const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
-    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([TCP]))],
     ...ofFamily(family),
+    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([TCP]))],
     ...within(plan.subnets[family] ?? "", DESTINATION),
     statements.fibDestinationPresent(R.A),
     compare(R.A, Buffer.from([0])),
@@ -121,16 +122,29 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
         verdict(VERDICT.DROP),
       ],
     })),
-    ...families.map((family) => ({
-      chain: FROM_NODES,
-      comment: `connections of each node apart, ${family}`,
-      expressions: [
-        ...toLocal(family),
-        payload(SOURCE_ZONE, R.A),
-        statements.setConntrack({ key: CT.ZONE, direction: DIRECTION.ORIGINAL }, R.A),
-        statements.returned(),
-      ],
-    })),
+    ...families.flatMap((family) => [
+      // The chain's last rule would do the same, but only after a lookup.
+      {
+        chain: FROM_NODES,
+        comment: `replies to clients of this node, ${family}`,
+        expressions: [
+          ...ofFamily(family),
+          ...outside(plan.subnets[family] ?? "", DESTINATION),
+          statements.notrack(),
+          statements.returned(),
+        ],
+      },
+      {
+        chain: FROM_NODES,
+        comment: `connections of each node apart, ${family}`,
+        expressions: [
+          ...toLocal(family),
+          payload(SOURCE_ZONE, R.A),
+          statements.setConntrack({ key: CT.ZONE, direction: DIRECTION.ORIGINAL }, R.A),
+          statements.returned(),
+        ],
+      },
+    ]),
     ...families.map((family) => ({
       chain: FROM_NODES,
       comment: `reset what leads to a task that is gone, by way of the node that it came by, ${family}`,
@@ -169,17 +183,17 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: "which node the client came in by",
       expressions: [
-        ...cameBy(devices.vxlan),
         ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_NEW), compare(R.A, hostU32(0), COMPARE.NEQ)],
+        ...cameBy(devices.vxlan),
         payload(SOURCE_NODE, R.A),
         statements.setConntrack({ key: CT.MARK }, R.A),
       ],
     },
+    { chain: "marks", comment: "from other nodes", expressions: [...cameBy(devices.vxlan), verdict(VERDICT.ACCEPT)] },
     ...families.map((family) => ({
       chain: "marks",
       comment: `tasks of internal networks have no way out, ${family}`,
       expressions: [
-        ...[meta(META.IIF, R.A), compare(R.A, hostU32(devices.vxlan), COMPARE.NEQ)],
         ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
         ...ofFamily(family),
         payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),

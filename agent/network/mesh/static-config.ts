@@ -109,6 +109,8 @@ export function ingressSettings(): readonly (readonly [string, string])[] {
   return [
     ["net/ipv4/ip_forward", "1"],
     ["net/ipv6/conf/all/forwarding", "1"],
+    // Nearly every packet is forwarded, so looking for its socket before routing it is wasted work.
+    ["net/ipv4/ip_early_demux", "0"],
     // Routing is asymmetric: client packets arrive on a different interface than the route to the client uses.
     ...["all", "default", MESH.vxlan, MESH.ingressDevice].map(
       (name) => [`net/ipv4/conf/${name}/rp_filter`, "0"] as const,
