@@ -6,6 +6,6 @@ cd "$(dirname "$0")"
 rm -rf gen.new && mkdir gen.new
 PATH="$PWD/../node_modules/.bin:$PATH"
 protoc --plugin=../node_modules/.bin/protoc-gen-ts_proto --ts_proto_out=gen.new --proto_path=. \
-  --ts_proto_opt=esModuleInterop=true,importSuffix=.ts,oneof=unions-value,useReadonlyTypes=true,outputServices=grpc-js,outputJsonMethods=false,unrecognizedEnum=false,enumsAsLiterals=true,removeEnumPrefix=true,useDate=false,useJsTypeOverride=true,exportCommonSymbols=false,outputIndex=false \
+  --ts_proto_opt=esModuleInterop=true,importSuffix=.ts,oneof=unions-value,useReadonlyTypes=true,outputServices=grpc-js,outputClientImpl=false,outputJsonMethods=false,unrecognizedEnum=false,enumsAsLiterals=true,removeEnumPrefix=true,useDate=false,useJsTypeOverride=true,exportCommonSymbols=false,outputIndex=false \
   ./*.proto
 rm -rf gen && mv gen.new gen

@@ -47,12 +47,11 @@ function isGenerated(module: string): boolean {
   return module.startsWith("proto/gen/");
 }
 
-/** Removes grpc-js's client and server, and the wire format. */
+/** Removes grpc-js's server interface and the wire format. */
 function messagesOnly(text: string): string {
   return text
     .replace(/^import .* from "@(grpc|bufbuild)\/.*\n/gm, "")
-    .replace(/^export interface \w+ extends (Client|UntypedServiceImplementation) \{\n[^]*?^\}\n/gm, "")
-    .replace(/^export declare const \w+Client: \{\n[^]*?^\};\n/gm, "")
+    .replace(/^export interface \w+ extends UntypedServiceImplementation \{\n[^]*?^\}\n/gm, "")
     .replace(/^ +(encode|decode)\(.*\n/gm, "")
     .replace(/(: |=> )Buffer\b/g, "$1Uint8Array");
 }
