@@ -51,7 +51,7 @@ export function messageStream<In, Out>(
   };
 }
 
-function framed(message: Uint8Array): Buffer {
+export function framed(message: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   bytes[0] = 0;
   bytes.writeUInt32BE(message.length, 1);
@@ -59,7 +59,10 @@ function framed(message: Uint8Array): Buffer {
   return bytes;
 }
 
-export async function* decodeFrames<T>(pieces: AsyncIterable<Buffer>, codec: Codec<T>): AsyncGenerator<T> {
+export async function* decodeFrames<T>(
+  pieces: AsyncIterable<Buffer>,
+  codec: Pick<Codec<T>, "decode">,
+): AsyncGenerator<T> {
   let held: Buffer[] = [];
   let heldBytes = 0;
   let wantedBytes = PREFIX_BYTES;

@@ -49,3 +49,6 @@ export interface CallContext {
   /** The stored user, once a user's call has been authorized. */
   readonly user?: NormalizedUser;
 }
+
+/** The header in which a local root caller names its user. */
+export const USER_HEADER = "tsswarm-user-bin";

@@ -1,9 +1,7 @@
 // A gRPC channel to one daemon. It connects on first use and reconnects automatically.
 
 import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
-
-/** Enough for every message: images and logs are chunked, and a store transaction is at most 1.5 MiB. */
-export const MESSAGE_BYTES_MAX = 4_194_304;
+import { MESSAGE_BYTES_MAX } from "./limits.ts";
 
 const OPTIONS: ChannelOptions = {
   "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,

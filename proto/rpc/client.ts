@@ -2,14 +2,12 @@
 
 import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
 import { systemClock } from "../base/clock.ts";
-import { SwarmError } from "../base/errors.ts";
 import type { RpcChannel } from "./channel.ts";
 import { callerHeaders } from "./forwarded.ts";
+import { UNARY_TIMEOUT_MS } from "./limits.ts";
 import { END_OF_INPUT, requestEncoder } from "./request-stream.ts";
 import type { CallOptions, Client, Method, Service } from "./methods.ts";
-import { fromWire } from "./status.ts";
-
-export const UNARY_TIMEOUT_MS = 60_000;
+import { cancelled, fromWire } from "./status.ts";
 
 /** The client has no resources of its own: close the channel instead. */
 export function createClient<S extends Service>(service: S, channel: RpcChannel): Client<S> {
@@ -17,7 +15,10 @@ export function createClient<S extends Service>(service: S, channel: RpcChannel)
   return Object.fromEntries(entries) as Client<S>;
 }
 
-function clientMethod(method: Method, channel: RpcChannel): unknown {
+export function clientMethod(
+  method: Method,
+  channel: RpcChannel,
+): (request: never, options: CallOptions) => Promise<unknown> | AsyncIterable<unknown> {
   const encode = requestEncoder(method);
   const decode = method.responseDeserialize;
   if (method.requestStream) {
@@ -139,8 +140,4 @@ function drained(call: ClientDuplexStream<unknown, unknown>): Promise<void> {
     };
     for (const event of ["drain", "close", "error", "end"]) call.on(event, settle);
   });
-}
-
-function cancelled(signal: AbortSignal): SwarmError {
-  return new SwarmError("Cancelled", "the call was cancelled", { cause: signal.reason });
 }

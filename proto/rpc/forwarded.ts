@@ -4,10 +4,9 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import { SwarmError } from "../base/errors.ts";
-import { type CallContext, type Caller, sanitizeUserName } from "./caller.ts";
+import { type CallContext, type Caller, USER_HEADER, sanitizeUserName } from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
-const USER_HEADER = "tsswarm-user-bin";
 /** Large enough for a certificate. */
 const LENGTH_MAX = 8_192;
 

@@ -8,11 +8,12 @@ import {
   type Server as GrpcServer,
   Server,
   ServerCredentials,
-  type Metadata,
+  Metadata,
   type ServerDuplexStream,
   ServerInterceptingCall,
   type ServerUnaryCall,
   type ServerWritableStream,
+  type StatusObject,
   type UntypedHandleCall,
   type UntypedServiceImplementation,
   type sendUnaryData,
@@ -23,12 +24,12 @@ import { SwarmError, errorText, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
-import { MESSAGE_BYTES_MAX } from "./channel.ts";
+import { MESSAGE_BYTES_MAX } from "./limits.ts";
 import { originalCaller } from "./forwarded.ts";
 import { clientDisconnected, untilEndMarker, withEndMarkers } from "./request-stream.ts";
 import { Listener } from "./listener.ts";
 import type { Handlers, Method, Service } from "./methods.ts";
-import { toWire } from "./status.ts";
+import { statusOf } from "./status.ts";
 
 /** The kinds of callers allowed for each method of a service. */
 export type Access<S> = { readonly [K in keyof S]: readonly CallerKind[] };
@@ -247,7 +248,7 @@ export class RpcServer {
       signal: live.controller.signal,
     });
     const around: Around = this.#options.around ?? ((_context, handle) => handle());
-    const report = (error: unknown): ReturnType<typeof toWire> => {
+    const report = (error: unknown): StatusObject => {
       if (!isSwarmError(error)) {
         this.#options.logger.error(`${method.path} failed`, {
           error: errorText(error),
@@ -350,6 +351,11 @@ function drainedOrAborted(
     signal.addEventListener("abort", settle, { once: true });
     if (signal.aborted) settle();
   });
+}
+
+function toWire(error: unknown): StatusObject {
+  const { trailers, ...status } = statusOf(error);
+  return { ...status, metadata: Metadata.fromHttp2Headers(trailers) };
 }
 
 function deniedMessage(path: string, caller: Caller): string {

@@ -1,60 +1,77 @@
 // Converts SwarmErrors to and from gRPC statuses. A trailer carries the exact code, so that both ends throw the same
-// error.
+// error. It does not import grpc-js, because most CLI commands run without it.
 
 import type { IncomingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
-import { Metadata, status } from "@grpc/grpc-js";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
 import { describeConnectionError } from "./connection-error.ts";
 
 const TRAILER = "tsswarm-code";
 
-const GRPC_STATUS: Readonly<Record<ErrorCode, status>> = {
-  InvalidArgument: status.INVALID_ARGUMENT,
-  NotFound: status.NOT_FOUND,
-  AlreadyExists: status.ALREADY_EXISTS,
-  FailedPrecondition: status.FAILED_PRECONDITION,
-  OutOfSequence: status.ABORTED,
-  PermissionDenied: status.PERMISSION_DENIED,
-  Unauthenticated: status.UNAUTHENTICATED,
-  NotLeader: status.FAILED_PRECONDITION,
-  Unavailable: status.UNAVAILABLE,
-  ResourceExhausted: status.RESOURCE_EXHAUSTED,
-  DeadlineExceeded: status.DEADLINE_EXCEEDED,
-  Cancelled: status.CANCELLED,
-  Internal: status.INTERNAL,
+export const STATUS = {
+  CANCELLED: 1,
+  INVALID_ARGUMENT: 3,
+  DEADLINE_EXCEEDED: 4,
+  NOT_FOUND: 5,
+  ALREADY_EXISTS: 6,
+  PERMISSION_DENIED: 7,
+  RESOURCE_EXHAUSTED: 8,
+  FAILED_PRECONDITION: 9,
+  ABORTED: 10,
+  UNIMPLEMENTED: 12,
+  INTERNAL: 13,
+  UNAVAILABLE: 14,
+  UNAUTHENTICATED: 16,
+} as const;
+
+const GRPC_STATUS: Readonly<Record<ErrorCode, number>> = {
+  InvalidArgument: STATUS.INVALID_ARGUMENT,
+  NotFound: STATUS.NOT_FOUND,
+  AlreadyExists: STATUS.ALREADY_EXISTS,
+  FailedPrecondition: STATUS.FAILED_PRECONDITION,
+  OutOfSequence: STATUS.ABORTED,
+  PermissionDenied: STATUS.PERMISSION_DENIED,
+  Unauthenticated: STATUS.UNAUTHENTICATED,
+  NotLeader: STATUS.FAILED_PRECONDITION,
+  Unavailable: STATUS.UNAVAILABLE,
+  ResourceExhausted: STATUS.RESOURCE_EXHAUSTED,
+  DeadlineExceeded: STATUS.DEADLINE_EXCEEDED,
+  Cancelled: STATUS.CANCELLED,
+  Internal: STATUS.INTERNAL,
 };
 
 /** Keeps the message within the header size limit, with room for other headers. */
 const MESSAGE_LENGTH_MAX = 4096;
 
-export interface WireError {
-  readonly code: status;
+interface WireError {
+  readonly code: number;
   readonly details: string;
-  readonly metadata: Metadata;
+  readonly metadata: { get(name: string): readonly unknown[] };
 }
 
 /**
  * Converts a thrown value to a status. Anything but a SwarmError is a bug and is sent as Internal with only its
  * message.
  */
-export function toWire(error: unknown): WireError {
+export function statusOf(error: unknown): Omit<WireError, "metadata"> & { readonly trailers: IncomingHttpHeaders } {
   const code = isSwarmError(error) ? error.code : "Internal";
-  const metadata = new Metadata();
-  metadata.set(TRAILER, code);
-  return { code: GRPC_STATUS[code], details: errorText(error).slice(0, MESSAGE_LENGTH_MAX), metadata };
+  return {
+    code: GRPC_STATUS[code],
+    details: errorText(error).slice(0, MESSAGE_LENGTH_MAX),
+    trailers: { [TRAILER]: code },
+  };
 }
 
 /** Whether the call failed because the server's release does not implement it. */
 export function isUnimplemented(error: unknown): boolean {
-  return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === status.UNIMPLEMENTED;
+  return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === STATUS.UNIMPLEMENTED;
 }
 
 /** Reads the trailers of a call that did not use the gRPC library. Returns undefined if it succeeded. */
 export function statusFromHeaders(trailers: IncomingHttpHeaders, peer: string): SwarmError | undefined {
   const { "grpc-status": code, "grpc-message": message = "" } = trailers;
   if (code === "0") return undefined;
-  const metadata = Metadata.fromHttp2Headers(trailers);
+  const metadata = { get: (name: string) => [trailers[name]] };
   return fromWire({ code: Number(code), details: unescape(String(message)), metadata }, peer);
 }
 
@@ -66,19 +83,19 @@ export function fromWire(error: unknown, peer: string): SwarmError {
   const message = wire.details ?? errorText(error);
   if (typeof exact === "string" && exact in GRPC_STATUS) return new SwarmError(exact as ErrorCode, message);
   switch (wire.code) {
-    case status.UNAVAILABLE:
+    case STATUS.UNAVAILABLE:
       return new SwarmError("Unavailable", `Cannot connect to ${peer}: ${describeConnectionError(message)}`, {
         cause: error,
       });
-    case status.CANCELLED:
+    case STATUS.CANCELLED:
       return new SwarmError("Cancelled", message, { cause: error });
-    case status.DEADLINE_EXCEEDED:
+    case STATUS.DEADLINE_EXCEEDED:
       return new SwarmError("DeadlineExceeded", `${peer} did not answer in time: ${describeConnectionError(message)}`, {
         cause: error,
       });
-    case status.RESOURCE_EXHAUSTED:
+    case STATUS.RESOURCE_EXHAUSTED:
       return new SwarmError("ResourceExhausted", message, { cause: error });
-    case status.UNIMPLEMENTED:
+    case STATUS.UNIMPLEMENTED:
       return new SwarmError(
         "FailedPrecondition",
         `${peer} does not know this call; upgrade tsswarm there first (${message})`,
@@ -87,4 +104,8 @@ export function fromWire(error: unknown, peer: string): SwarmError {
     default:
       return new SwarmError("Internal", `call to ${peer} failed: ${message}`, { cause: error });
   }
+}
+
+export function cancelled(signal: AbortSignal): SwarmError {
+  return new SwarmError("Cancelled", "the call was cancelled", { cause: signal.reason });
 }

@@ -1,27 +1,28 @@
-// The gRPC connection to the daemon. It is a separate module so that --help and --version do not load the RPC library.
+// The gRPC connection to the daemon. Each service's messages are loaded when its client is first used.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { rpcSocketOf } from "../../../proto/base/socket-links.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
-import { createClient } from "../../../proto/rpc/client.ts";
-import { unixChannel } from "../../../proto/rpc/channel.ts";
+import { SocketChannel } from "../../../proto/rpc/direct/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { cannotConnect } from "./errors.ts";
 
 export interface Connection {
-  readonly local: Client<typeof LocalService>;
-  readonly control: Client<typeof ControlService>;
+  readonly local: () => Client<typeof LocalService>;
+  readonly control: () => Client<typeof ControlService>;
   close(): void;
 }
 
 /** `sudoUser` is the user who ran the command with sudo. */
 export function openConnection(path: string, sudoUser = ""): Connection {
   const user = sudoUser === "" || sudoUser === "root" ? undefined : `${sudoUser} (as root)`;
-  const channel = unixChannel(rpcSocketOf(path));
+  const channel = new SocketChannel(rpcSocketOf(path));
+  let local: Client<typeof LocalService> | undefined;
+  let control: Client<typeof ControlService> | undefined;
   return {
-    local: wrapClient(createClient(LocalService, channel), { path, peer: channel.peer }, user),
-    control: wrapClient(createClient(ControlService, channel), { path, peer: channel.peer }, user),
+    local: () => (local ??= wrapClient(channel.client(LocalService), channel, user)),
+    control: () => (control ??= wrapClient(channel.client(ControlService), channel, user)),
     close: () => channel.close(),
   };
 }

@@ -34,8 +34,8 @@ export function openClient(
     const connect = (): Promise<Connection> =>
       (connection ??= import("./grpc.ts").then(({ openConnection }) => openConnection(path, target.env["SUDO_USER"])));
     return {
-      local: async () => (await connect()).local,
-      control: async () => (await connect()).control,
+      local: async () => (await connect()).local(),
+      control: async () => (await connect()).control(),
       http: async () => (await import("./open-http.ts")).openHttpTransport(path, calls.signal),
       socketPath: () => Promise.resolve(path),
       signal: calls.signal,

@@ -8,10 +8,10 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { type ClientCall, GrpcClient } from "../../../../proto/buildkit/client.ts";
 import { singleMessage } from "../../../../proto/buildkit/messages.ts";
-import { UNARY_TIMEOUT_MS } from "../../../../proto/rpc/client.ts";
+import { UNARY_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import type { CallOptions, Client, Method, Service } from "../../../../proto/rpc/methods.ts";
 import { END_OF_INPUT, requestEncoder } from "../../../../proto/rpc/request-stream.ts";
-import { statusFromHeaders } from "../../../../proto/rpc/status.ts";
+import { cancelled, statusFromHeaders } from "../../../../proto/rpc/status.ts";
 
 /** Returns an open session. Nothing of a call has been sent if it fails. */
 export type Connect = () => Promise<GrpcClient>;
@@ -99,8 +99,4 @@ async function* exchange(client: GrpcClient, method: Method, request: unknown, p
     // The producer may be blocked on user input, so it is not awaited.
     void source?.return?.().catch(() => undefined);
   }
-}
-
-function cancelled(signal: AbortSignal): SwarmError {
-  return new SwarmError("Cancelled", "the call was cancelled", { cause: signal.reason });
 }

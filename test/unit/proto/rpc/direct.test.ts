@@ -1,0 +1,230 @@
+// Runs the same calls with and without grpc-js, which must behave alike.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer as createHttp2Server } from "node:http2";
+import { type Server, type Socket, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { aborted } from "../../../../proto/base/abort.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
+import { framed } from "../../../../proto/buildkit/messages.ts";
+import { unixChannel } from "../../../../proto/rpc/channel.ts";
+import { createClient } from "../../../../proto/rpc/client.ts";
+import { DIRECT_CALLS_MAX, SocketChannel } from "../../../../proto/rpc/direct/channel.ts";
+import { Http2Request } from "../../../../proto/rpc/direct/request.ts";
+import { MESSAGE_BYTES_MAX } from "../../../../proto/rpc/limits.ts";
+import type { Client, Handlers } from "../../../../proto/rpc/methods.ts";
+import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
+import { isUnimplemented } from "../../../../proto/rpc/status.ts";
+
+const encode = (text: string): Buffer => Buffer.from(text);
+const decode = (bytes: Buffer): string => bytes.toString();
+const TEXT = {
+  requestSerialize: encode,
+  requestDeserialize: decode,
+  responseSerialize: encode,
+  responseDeserialize: decode,
+};
+const SERVED = {
+  unary: { ...TEXT, path: "/test/Unary", requestStream: false, responseStream: false },
+  stream: { ...TEXT, path: "/test/Stream", requestStream: false, responseStream: true },
+  exchange: { ...TEXT, path: "/test/Exchange", requestStream: true, responseStream: true },
+} as const;
+const SERVICE = { ...SERVED, unknown: { ...SERVED.unary, path: "/test/Unknown" } };
+const ECHO: Handlers<typeof SERVED> = {
+  unary: (request) => Promise.resolve(request),
+  stream: (request) => ReadableStream.from([request]),
+  exchange: (requests) => requests,
+};
+const PRINTABLE = String.fromCharCode(...Array.from({ length: 95 }, (_, index) => 32 + index));
+const { signal } = new AbortController();
+
+/** A client, and the socket on which a test starts a server for it. */
+class Fixture {
+  readonly path: string;
+  readonly client: Client<typeof SERVICE>;
+  readonly sockets: Socket[] = [];
+  readonly #t: TestContext;
+
+  constructor(t: TestContext, transport: string) {
+    const dir = mkdtempSync(join(tmpdir(), "direct-"));
+    this.#t = t;
+    this.path = join(dir, "s");
+    const channel = transport === "direct" ? new SocketChannel(this.path) : unixChannel(this.path);
+    this.client = channel instanceof SocketChannel ? channel.client(SERVICE) : createClient(SERVICE, channel);
+    t.after(() => {
+      channel.close();
+      for (const socket of this.sockets) socket.destroy();
+      rmSync(dir, { recursive: true });
+    });
+  }
+
+  async listen(server: Server): Promise<void> {
+    this.#t.after(() => server.close());
+    server.on("connection", (socket) => this.sockets.push(socket.on("error", () => undefined)));
+    await once(server.listen(this.path), "listening");
+  }
+
+  /** Like a released daemon, it does not notice a client that closes its socket without a GOAWAY. */
+  async serve(handlers: Partial<typeof ECHO> = {}): Promise<RpcServer> {
+    const server = new RpcServer({ logger: silentLogger, callerOf: localCaller });
+    server.add(SERVED, { ...ECHO, ...handlers }, sameAccess(SERVED, ["local"]));
+    await this.listen(createServer({ allowHalfOpen: true }, (socket) => void server.serveConnection(socket)));
+    return server;
+  }
+}
+
+function onBoth(name: string, body: (fixture: Fixture) => Promise<void>): void {
+  for (const transport of ["direct", "grpc-js"])
+    test(`${transport}: ${name}`, { timeout: 60_000 }, (t) => body(new Fixture(t, transport)));
+}
+
+/** A stream that sends one message and then waits to be aborted. */
+function waiting(): { readonly stream: (typeof ECHO)["stream"]; readonly ended: Promise<void> } {
+  const { promise: ended, resolve } = Promise.withResolvers<undefined>();
+  const stream: (typeof ECHO)["stream"] = async function* (_request, context) {
+    yield "first";
+    await aborted(context.signal);
+    resolve(undefined);
+    context.signal.throwIfAborted();
+  };
+  return { stream, ended };
+}
+
+onBoth("messages of every size up to the limit arrive", async (f) => {
+  await f.serve({ stream: (size) => ReadableStream.from(["", "x".repeat(Number(size)), "end"]) });
+  for (const size of [1, 16_379, 65_535, 4_000_000]) {
+    const lengths = await Array.fromAsync(f.client.stream(String(size), { signal }), ({ length }) => length);
+    assert.deepEqual(lengths, [0, size, 3]);
+  }
+  for (const size of [1, 16_379, 16_380, 4_000_000])
+    assert.equal((await f.client.unary("x".repeat(size), { signal })).length, size);
+  await assert.rejects(f.client.unary("x".repeat(MESSAGE_BYTES_MAX + 1), { signal }), { code: "ResourceExhausted" });
+  assert.deepEqual(await Array.fromAsync(f.client.exchange(ReadableStream.from(["a", "b"]), { signal })), ["a", "b"]);
+});
+
+onBoth("a response over the limit is rejected", async (f) => {
+  await f.listen(
+    createHttp2Server((_request, response) => response.write(framed(Buffer.alloc(MESSAGE_BYTES_MAX + 1)))),
+  );
+  const message = "Received message larger than max (4194305 vs 4194304)";
+  await assert.rejects(f.client.unary("go", { signal }), { code: "ResourceExhausted", message });
+});
+
+onBoth("errors keep their code and message, and follow the responses before them", async (f) => {
+  await f.serve({
+    unary: (message) => Promise.reject(new SwarmError("NotLeader", message)),
+    async *stream(message) {
+      yield await Promise.resolve("first");
+      throw new SwarmError("NotFound", message);
+    },
+  });
+  // The last one needs a CONTINUATION frame.
+  for (const message of ["no", PRINTABLE, "€".repeat(4_096)]) {
+    await assert.rejects(f.client.unary(message, { signal }), { code: "NotLeader", message });
+    const seen: string[] = [];
+    const reading = Array.fromAsync(f.client.stream(message, { signal }), (each) => seen.push(each));
+    await assert.rejects(reading, { code: "NotFound", message });
+    assert.deepEqual(seen, ["first"]);
+  }
+  await assert.rejects(f.client.unknown("go", { signal }), isUnimplemented);
+  await assert.rejects(f.client.unary(1 as never, { signal }), { code: "Internal", message: /serialization failure/ });
+});
+
+onBoth("the server learns the user's name", async (f) => {
+  await f.serve({ unary: (_request, { caller }) => Promise.resolve(JSON.stringify(caller)) });
+  for (const user of ["ann (as root)", "€".repeat(32), "€".repeat(64)])
+    assert.deepEqual(JSON.parse(await f.client.unary("go", { signal, user })), { kind: "local", user });
+});
+
+onBoth("a call to a silent server ends at its deadline", async (f) => {
+  await f.listen(createServer());
+  const message = /^the tsswarm daemon at unix:.* did not answer in time: waited for [\d.]+ s$/;
+  await assert.rejects(f.client.unary("go", { signal, timeoutMs: 50 }), { code: "DeadlineExceeded", message });
+});
+
+onBoth("aborting cancels the call in the server", async (f) => {
+  const { stream, ended } = waiting();
+  await f.serve({ stream });
+  const controller = new AbortController();
+  const options = { signal: controller.signal };
+  await assert.rejects(
+    Array.fromAsync(f.client.stream("go", options), () => controller.abort()),
+    { code: "Cancelled" },
+  );
+  await ended;
+  await assert.rejects(f.client.unary("go", options), { code: "Cancelled" });
+});
+
+onBoth("a reader that pauses holds the producer back, and one that leaves stops it", async (f) => {
+  let produced = 0;
+  const stopped = Promise.withResolvers<undefined>();
+  await f.serve({
+    async *stream(_request, context) {
+      context.signal.addEventListener("abort", () => stopped.resolve(undefined));
+      while (++produced < 1_000) yield await Promise.resolve("x".repeat(60_000));
+    },
+  });
+  const responses = f.client.stream("go", { signal })[Symbol.asyncIterator]();
+  await responses.next();
+  for (let turn = 0; turn < 1_000; turn++) await new Promise(setImmediate);
+  assert.ok(produced < 100, `produced ${produced} messages`);
+  await responses.return?.();
+  await stopped.promise;
+});
+
+onBoth("a stopping server ends a stream with its own error", async (f) => {
+  const server = await f.serve({ stream: waiting().stream });
+  const reading = Array.fromAsync(f.client.stream("go", { signal }), () => void server.close(0));
+  await assert.rejects(reading, { code: "Unavailable", message: "the daemon is stopping" });
+});
+
+const UNREACHABLE = { code: "Unavailable", message: /^Cannot connect to the tsswarm daemon at unix:/ };
+
+onBoth("a dropped connection is not the end of a stream", async (f) => {
+  await f.serve({ stream: waiting().stream });
+  await assert.rejects(
+    Array.fromAsync(f.client.stream("go", { signal }), () => f.sockets[0]?.destroy()),
+    UNREACHABLE,
+  );
+});
+
+onBoth("a missing socket is reported", (f) => assert.rejects(f.client.unary("go", { signal }), UNREACHABLE));
+
+onBoth("a socket with another protocol is reported", async (f) => {
+  await f.listen(createServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")));
+  await assert.rejects(f.client.unary("go", { signal }), UNREACHABLE);
+});
+
+test("direct calls leave no connection in the server, and later calls share one", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "direct");
+  await f.serve({ stream: waiting().stream });
+  for (const waitsForResponse of [true, false]) {
+    const controller = new AbortController();
+    const reading = Array.fromAsync(f.client.stream("go", { signal: controller.signal }), () => controller.abort());
+    if (!waitsForResponse) controller.abort();
+    await assert.rejects(reading, { code: "Cancelled" });
+  }
+  for (let count = 0; count < 2 * DIRECT_CALLS_MAX; count++) await f.client.unary("go", { signal });
+  assert.equal(f.sockets.length, DIRECT_CALLS_MAX + 1);
+  for (const socket of f.sockets.slice(0, -1))
+    if (!socket.closed) await new Promise((resolve) => socket.once("close", resolve));
+});
+
+test("a direct request answers pings, and decodes every printable character", { timeout: 60_000 }, async (t) => {
+  const f = new Fixture(t, "direct");
+  // The server uses the Huffman code only if that is shorter.
+  const value = `${"a".repeat(300)}${PRINTABLE}`;
+  const server = createHttp2Server().on("stream", (stream, { echo }) =>
+    stream.session?.ping(() => stream.respond({ echo }, { endStream: true })),
+  );
+  await f.listen(server);
+  const headers = { ":method": "POST", ":scheme": "http", ":authority": "localhost", ":path": "/", echo: value };
+  const request = new Http2Request(f.path, headers, Buffer.alloc(0));
+  await Array.fromAsync(request.body());
+  assert.deepEqual(request.trailers, { echo: value });
+});
