@@ -393,7 +393,7 @@ await complete(
       ...nativeSources,
       "package-lock.json",
     ],
-    outputs: ["dist/tsswarm.js", "dist/tsswarmd.js", "dist/demo-image.tar"],
+    outputs: ["dist/tsswarm.cjs", "dist/tsswarmd.js", "dist/demo-image.tar"],
     make: () => run(join(ROOT, NODE), ["deploy/packaging/bundle.mjs"]),
   }),
 );

@@ -1,12 +1,12 @@
-// Builds dist/: the daemon and its workers as ES modules with shared chunks, the CLI as one script with a V8 code
+// Builds dist/: the daemon and its workers as ES modules with shared chunks, the CLI as scripts with a V8 code
 // cache, the dashboard's page, the native binaries, koffi, the demo image and the third-party licenses. Bundled packages
 // are devDependencies, because an installation does not need them.
 
-import { execFileSync } from "node:child_process";
 import { rmSync, renameSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { bundleDaemon } from "./daemon.ts";
+import { packCommand } from "./command.ts";
 import { DASHBOARD_DIR, bundleDashboard } from "./dashboard.ts";
 import { ROOT, addTargetFiles, hostTarget } from "./target.ts";
 
@@ -32,35 +32,6 @@ const COMMON = {
   logLevel: "warning",
 };
 
-const SAMPLE = `version: "3.8"
-services:
-  web: # Some of what most files have.
-    image: web:\${TAG:-1}
-    command: serve --all
-    environment:
-      - A=1
-    ports: ["80:80"]
-    volumes: [data:/data]
-    deploy: { replicas: 2, update_config: { delay: 5s } }
-volumes:
-  data:
-`;
-
-/** Runs a CLI command that needs no daemon and saves the code that V8 compiled for it. */
-function compileCommand() {
-  const program = `
-    import { writeFileSync } from "node:fs";
-    import { runBundled } from ${JSON.stringify(import.meta.resolve("../cli/bundled.ts"))};
-    const compiled = await runBundled({ dirname: process.cwd(), url: import.meta.url });
-    writeFileSync("command.cache", compiled());`;
-  const words = ["tsswarm", "stack", "config", "-c", "-"];
-  execFileSync(process.execPath, ["--input-type=module", "--eval", program, "--", ...words], {
-    cwd: STAGING,
-    env: {},
-    input: SAMPLE,
-  });
-}
-
 for (const left of [STAGING, OLD]) rmSync(left, { recursive: true, force: true });
 await bundleDaemon({ ...COMMON, banner: { js: REQUIRE } });
 // One file, because the process cannot count on reading chunks once it has dropped root.
@@ -70,22 +41,21 @@ await build({
   format: "esm",
   banner: { js: REQUIRE },
 });
-await build({ ...COMMON, entryPoints: { tsswarm: "deploy/cli/start.ts" }, format: "esm" });
 await build({
   ...COMMON,
-  entryPoints: { command: "deploy/cli/main.ts" },
+  entryPoints: { tsswarm: "deploy/cli/start.ts" },
   format: "cjs",
-  // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
-  alias: { yaml: "./node_modules/yaml/browser/index.js" },
-  banner: { js: '(function (require, tsswarmMeta) { "use strict"; const module = {};' },
-  footer: { js: "return module.exports; })" },
-  define: { "import.meta": "tsswarmMeta" },
-  supported: { "dynamic-import": false },
-  // The whole file is read at every start.
-  minifyWhitespace: true,
-  lineLimit: 200,
+  outExtension: { ".js": ".cjs" },
 });
-compileCommand();
+await packCommand("deploy/cli/main.ts", {
+  ...COMMON,
+  alias: {
+    // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
+    yaml: "./node_modules/yaml/browser/index.js",
+    // The generated code needs only the reader and the writer, and the index also loads reflection.
+    "@bufbuild/protobuf/wire": "./node_modules/@bufbuild/protobuf/dist/esm/wire/binary-encoding.js",
+  },
+});
 // The list of licenses is derived from the source maps.
 await bundleDashboard(join(STAGING, DASHBOARD_DIR), { hasSourceMaps: true });
 await addTargetFiles(STAGING, hostTarget());
