@@ -3,8 +3,11 @@
 import type { Command } from "commander";
 import type { Context } from "./context.ts";
 
-/** Adds subcommands, or flags and an action, to a top-level command. */
-export type DefineCommand = (command: Command, context: Context) => void;
+/**
+ * Adds subcommands, or flags and an action, to a top-level command. If `words` has the command line, the flags of
+ * subcommands that it does not name may be omitted.
+ */
+export type DefineCommand = (command: Command, context: Context, words?: readonly string[]) => void;
 
 export interface TopLevelCommand {
   readonly name: string;

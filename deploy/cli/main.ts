@@ -92,7 +92,7 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
     }
     const noun = TOP_LEVEL_COMMANDS.find(({ name }) => name === args[0]);
     const command = program.commands.find((each) => each.name() === noun?.name);
-    if (noun !== undefined && command !== undefined) (await noun.load())(command, context);
+    if (noun !== undefined && command !== undefined) (await noun.load())(command, context, words);
     const line = readCommandLine(program, words);
     if (line.wantsHelp) {
       process.stdout.write(helpText(line.command, terminalWidth(process.stdout)));

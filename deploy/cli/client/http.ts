@@ -28,6 +28,8 @@ export interface Call {
 
 const VERSION = "/v1.51";
 const FINISH_MS = 10_000;
+/** Without a server name, Node derives one with an IPv6 pattern that takes milliseconds to compile. */
+const ON_SOCKET = { agent: false, servername: "" };
 const CODES: Readonly<Record<number, ErrorCode>> = {
   400: "InvalidArgument",
   401: "Unauthenticated",
@@ -118,7 +120,7 @@ export class HttpTransport {
     for (const [key, value] of Object.entries(query))
       for (const each of value === undefined || value === false ? [] : [value].flat()) search.append(key, String(each));
     const sent = request({
-      ...(typeof this.#daemon === "string" ? { socketPath: this.#daemon, agent: false } : { agent: this.#daemon }),
+      ...(typeof this.#daemon === "string" ? { ...ON_SOCKET, socketPath: this.#daemon } : { agent: this.#daemon }),
       method,
       path: `${VERSION}${path}${search.size === 0 ? "" : `?${search.toString()}`}`,
       headers: { "Content-Type": archive === undefined ? "application/json" : "application/x-tar", ...headers },

@@ -22,7 +22,7 @@ export async function printSuggestions(
   context: Context,
 ): Promise<void> {
   const load = async (command: Command): Promise<void> =>
-    (await nouns.find(({ name }) => name === command.name())?.load())?.(command, context);
+    (await nouns.find(({ name }) => name === command.name())?.load())?.(command, context, words);
   const found = await suggest(program, words, { load, namesOf: (kind) => namesOf(context, kind) });
   context.stdout.write(found.map(({ word, about }) => `${word}\t${about}\n`).join(""));
 }

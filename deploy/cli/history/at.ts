@@ -7,10 +7,10 @@ import type { Context } from "../context.ts";
 
 /** `verbs` are the subcommands that get the flag. Without them, the command itself gets it. */
 export function withAt(add: DefineCommand, verbs?: readonly string[]): DefineCommand {
-  return (command, present) => {
+  return (command, present, words) => {
     // A spread would open stdin.
     const context = Object.defineProperties({}, Object.getOwnPropertyDescriptors(present)) as Context;
-    add(command, context);
+    add(command, context, words);
     for (const subcommand of verbs === undefined
       ? [command]
       : command.commands.filter((each) => verbs.includes(each.name())))

@@ -30,10 +30,12 @@ export async function listNodes(
 ): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  const { nodes, programPorts, warnings } = await collectPages(
-    control.listNodes({ filters: filtersOf(options.filter) }, { signal }),
-  );
-  const info = await (await context.local()).info({}, { signal });
+  const filters = filtersOf(options.filter);
+  const self = (await context.local()).info({}, { signal });
+  // If both calls fail, the list's error is reported.
+  self.catch(() => undefined);
+  const { nodes, programPorts, warnings } = await collectPages(control.listNodes({ filters }, { signal }));
+  const info = await self;
   const rows = nodes
     .map(normalizeNode)
     .sort((a, b) => (a.description.hostname < b.description.hostname ? -1 : 1))

@@ -32,13 +32,16 @@ import { addUpdateControl } from "./update-control.ts";
 import { type TaskListOptions, printTasks } from "./tasks.ts";
 import { updateService } from "./update.ts";
 
-export function addService(command: Command, context: Context): void {
+export function addService(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
+  // Defining these flags loads the field table and every parser.
+  const withSpecFlags = (name: "create" | "update"): Command => {
+    const subcommand = addDetachFlag(command.command(name));
+    return words?.includes(name) === false ? subcommand : addListFlags(addFlags(subcommand, name), name);
+  };
 
-  addListFlags(
-    addFlags(addDetachFlag(command.command("create").description("Create a new service")), "create"),
-    "create",
-  )
+  withSpecFlags("create")
+    .description("Create a new service")
     .option("--name <string>", "Service name")
     .option(MODE_FLAG, MODE_HELP)
     .option("--plan", PLAN_HELP)
@@ -49,7 +52,8 @@ export function addService(command: Command, context: Context): void {
       createService(context, { image, args, given: options }),
     );
 
-  addListFlags(addFlags(addDetachFlag(command.command("update").description("Update a service")), "update"), "update")
+  withSpecFlags("update")
+    .description("Update a service")
     .option("--image <string>", "Service image tag")
     .option("--args <command>", "Service command args")
     .option("--force", "Force update even if no changes require it")
