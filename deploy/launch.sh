@@ -8,11 +8,19 @@ fail() {
 
 [ -f "$main" ] || fail "this package was not built: installing from git needs a build script, and npm scripts are disabled." \
   "Install it again with --ignore-scripts=false, or install the file that 'npm pack' creates in a clone."
-case $(uname -m) in
-  x86_64) machine=linux-x64 ;;
-  *) machine=linux-arm64 ;;
-esac
-[ ! -d "$root/dist" ] || [ -d "$root/dist/node_modules/@koromix/koffi-$machine" ] ||
+
+# Sets $machine to the architecture $1, and succeeds if the bundle was built for it.
+built_for() {
+  case $1 in
+    x86_64) machine=linux-x64 ;;
+    *) machine=linux-arm64 ;;
+  esac
+  [ -d "$root/dist/node_modules/@koromix/koffi-$machine" ]
+}
+
+# Reading the file saves starting uname, but older kernels lack it, and it ignores emulation.
+{ read -r machine </proc/sys/kernel/arch && built_for "$machine"; } 2>/dev/null ||
+  built_for "$(uname -m)" || [ ! -d "$root/dist" ] ||
   fail "this package was built for another architecture; build it on a host with this one ($(uname -m))."
 for up in . ../.. ../../.. ../../../.. ../../../../..; do
   node=$root/$up/node_modules/node-$machine/bin/node

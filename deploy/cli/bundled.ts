@@ -12,7 +12,7 @@ export const DEFER = "defer:";
 
 type Exports = Readonly<Record<PropertyKey, unknown>>;
 type Meta = Pick<ImportMeta, "dirname" | "url">;
-type Wrapped = (require: (id: string) => unknown, module: { exports: unknown }, meta: Meta) => void;
+export type Wrapped = (require: (id: string) => unknown, module: { exports: unknown }, meta: Meta) => void;
 
 /** Runs the pack's first module and returns its exports. `meta` belongs to a module in the pack's directory. */
 export function runBundled(meta: Meta): unknown {

@@ -5,9 +5,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { type BuildOptions, type Metafile, type Plugin, build } from "esbuild";
 import { defined } from "../../proto/base/assert.ts";
-import { CACHE_FILE, DEFER, SCRIPTS_FILE } from "../cli/bundled.ts";
+import { CACHE_FILE, DEFER, SCRIPTS_FILE, type Wrapped } from "../cli/bundled.ts";
 import { encodePack } from "../cli/pack.ts";
 
 type Options = BuildOptions & Readonly<Record<"absWorkingDir" | "outdir", string>>;
@@ -18,6 +19,8 @@ const MUTABLE_EXPORT = /^export (?:let|var) /m;
 const REEXPORT = /^export [{*]/m;
 /** A command calls few of these modules' functions, so compiling those is faster than reading the code of all. */
 const MOSTLY_UNUSED = /^proto\/gen\/|node_modules\/@grpc\//;
+/** Most responses consist of these. */
+const LISTED_MESSAGES = /^proto\/gen\/(objects|specs)\.ts$/;
 
 /** `entry` is relative to the working directory. */
 export async function packCommand(entry: string, options: Options): Promise<void> {
@@ -121,5 +124,13 @@ function codeCache({ path, text }: Readonly<Record<"path" | "text", string>>): B
   const script = new Script(text);
   // V8 accepts a cache only under the flags that it was saved with.
   setFlagsFromString("--lazy");
+  if (LISTED_MESSAGES.test(path)) compileDecoders(script);
   return script.createCachedData();
+}
+
+/** A cache includes the functions that have run. Decoding an empty message needs no import but the reader. */
+function compileDecoders(script: Script): void {
+  const module: { exports: Record<string, { decode?(bytes: Uint8Array): unknown }> } = { exports: {} };
+  (script.runInThisContext() as Wrapped)(() => ({ BinaryReader }), module, import.meta);
+  for (const message of Object.values(module.exports)) message.decode?.(new Uint8Array());
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
@@ -111,11 +111,11 @@ test("the dashboard finds its page", async () => {
 });
 
 test("missing binaries, or those for another architecture, are rejected with a fix", () => {
-  const other = mkdtempSync(join(folder, "other-"));
-  const machine = process.arch === "x64" ? "aarch64" : "x86_64";
-  writeFileSync(join(other, "uname"), `#!/bin/sh\necho ${machine}\n`, { mode: 0o755 });
+  const [machine, other] = process.arch === "x64" ? ["x86_64", "arm64"] : ["aarch64", "x64"];
+  const koffi = installed("tsswarm/dist/node_modules/@koromix/koffi-linux");
+  renameSync(`${koffi}-${process.arch}`, `${koffi}-${other}`);
   assert.throws(
-    () => run(installed(".bin/tsswarm"), ["--version"], { PATH: `${other}:/usr/bin:/bin` }),
+    () => run(installed(".bin/tsswarm"), ["--version"]),
     new RegExp(`another architecture; build it on a host with this one \\(${machine}\\)`),
   );
   rmSync(installed("tsswarm/dist"), { recursive: true });
