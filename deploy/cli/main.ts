@@ -79,9 +79,10 @@ function typedWords(words: readonly string[]): readonly string[] {
 
 async function run(words: readonly string[], signal: AbortSignal): Promise<void> {
   checkArgumentEncoding(words);
-  const program = createProgram();
   const isTyping = words[0] === COMPLETE;
-  const { flags, args } = readFlags(program, isTyping ? typedWords(words) : words);
+  const typed = isTyping ? typedWords(words) : words;
+  const program = createProgram(typed[0]);
+  const { flags, args } = readFlags(program, typed);
   const { context, prepare, close } = openContext(targetOf(flags), signal);
   try {
     if (isTyping) {

@@ -170,8 +170,8 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
   },
 ];
 
-/** The top-level commands have no flags or subcommands until they are loaded. */
-export function createProgram(): Command {
+/** The top-level commands have no flags or subcommands until they are loaded. If `first` names one, the others are omitted. */
+export function createProgram(first?: string): Command {
   const program = new Command("tsswarm");
   program
     .description("Run containers on a cluster of hosts")
@@ -187,7 +187,8 @@ export function createProgram(): Command {
     .helpOption(false)
     .helpCommand(false)
     .exitOverride();
-  for (const { name, description, group } of TOP_LEVEL_COMMANDS) {
+  const named = TOP_LEVEL_COMMANDS.filter(({ name }) => name === first);
+  for (const { name, description, group } of named.length > 0 ? named : TOP_LEVEL_COMMANDS) {
     const command = program.command(name).description(description);
     if (group !== undefined) command.helpGroup(group);
   }

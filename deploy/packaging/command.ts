@@ -113,7 +113,10 @@ function separateModules(graph: {
       bundler.onLoad({ filter: /./, namespace: "process" }, () => ({ contents: "export default process;" }));
       bundler.onLoad({ filter: /./, namespace: "exports" }, ({ path }) => {
         const names = defined(exportsOf.get(path), path).join();
-        return { contents: `import { ${names} } from ${JSON.stringify(path)}; module.exports = { ${names} };` };
+        // Without a prototype, V8 creates a dictionary instead of one hidden class per export.
+        return {
+          contents: `import { ${names} } from ${JSON.stringify(path)}; module.exports = { __proto__: null, ${names} };`,
+        };
       });
     },
   };

@@ -18,7 +18,7 @@ import { changeRoles } from "./role.ts";
 import { tunnelEntries } from "./tunnel.ts";
 import { updateNode } from "./update.ts";
 
-export function addNode(command: Command, context: Context): void {
+export function addNode(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
 
   command
@@ -34,7 +34,9 @@ export function addNode(command: Command, context: Context): void {
     .option("-q, --quiet", "Only display IDs")
     .action((options: Parameters<typeof listNodes>[1]) => listNodes(context, options));
 
-  addFlags(command.command("add"))
+  const add = command.command("add");
+  if (words?.includes("add") !== false) addFlags(add);
+  add
     .description("Install tsswarm on a host over SSH and join it to the cluster")
     .argument(
       "<[user@]host>",
