@@ -355,6 +355,7 @@ function drainedOrAborted(
 
 function toWire(error: unknown): StatusObject {
   const { trailers, ...status } = statusOf(error);
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- the protocol fixes these numbers
   return { ...status, metadata: Metadata.fromHttp2Headers(trailers) };
 }
 
