@@ -29,11 +29,13 @@ export async function listNodes(
   options: { readonly filter?: readonly string[]; readonly format?: string; readonly quiet?: boolean },
 ): Promise<void> {
   const { signal } = context;
-  const control = await context.control();
   const filters = filtersOf(options.filter);
   const self = (await context.local()).info({}, { signal });
   // If both calls fail, the list's error is reported.
   self.catch(() => undefined);
+  // Lets the request go out, so that the daemon works while the other client loads.
+  await new Promise(setImmediate);
+  const control = await context.control();
   const { nodes, programPorts, warnings } = await collectPages(control.listNodes({ filters }, { signal }));
   const info = await self;
   const rows = nodes
