@@ -51,9 +51,16 @@ const SPEC_PATHS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
 };
 
+/** A path as a linked list. It is parsed once, because every write to the store follows every path of its kind. */
+interface Step {
+  readonly name: string;
+  readonly form: "plain" | "optional";
+  readonly rest: Step | undefined;
+}
+
 interface FeaturePath {
   readonly feature: Feature;
-  readonly steps: readonly string[];
+  readonly steps: Step | undefined;
 }
 
 export class FeatureFinder {
@@ -64,7 +71,7 @@ export class FeatureFinder {
     const paths = features.flatMap((feature) =>
       placesOf(feature)
         .flatMap(pathsOf)
-        .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
+        .map(([kind = "", ...steps]) => ({ kind, feature, steps: parseSteps(steps) })),
     );
     this.#paths = Map.groupBy(paths, ({ kind }) => kind);
   }
@@ -95,17 +102,16 @@ export function pathsOf(field: string): readonly (readonly string[])[] {
 }
 
 /** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
-function isSet(value: unknown, steps: readonly string[], feature: Feature): boolean {
-  const [step, ...rest] = steps;
+function isSet(value: unknown, step: Step | undefined, feature: Feature): boolean {
   if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSet(item, steps, feature));
+  if (Array.isArray(value)) return value.some((item) => isSet(item, step, feature));
   if (typeof value !== "object" || value === null) return false;
+  const { form, name, rest } = step;
   if ("$case" in value)
-    return value.$case === step && isSet((value as { readonly value?: unknown }).value, rest, feature);
-  const { form, name } = stepOf(step);
+    return value.$case === name && isSet((value as { readonly value?: unknown }).value, rest, feature);
   const part = (value as Readonly<Record<string, unknown>>)[name];
   if (part === undefined) return false;
-  if (rest.length > 0) return isSet(part, rest, feature);
+  if (rest !== undefined) return isSet(part, rest, feature);
   const { isUsedBy, word } = feature;
   if (isUsedBy !== undefined) return isUsedBy(part as ServiceSpec);
   if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.pattern.test(text));
@@ -118,22 +124,22 @@ function isDefault(part: unknown): boolean {
 }
 
 /** Returns the value with the path cleared. */
-function omit(value: unknown, steps: readonly string[]): unknown {
-  if (Array.isArray(value)) return value.map((item) => omit(item, steps));
-  const [step, ...rest] = steps;
+function omit(value: unknown, step: Step | undefined): unknown {
+  if (Array.isArray(value)) return value.map((item) => omit(item, step));
   if (typeof value !== "object" || value === null || step === undefined) return value;
+  const { form, name, rest } = step;
   if ("$case" in value) {
-    if (value.$case !== step) return value;
-    return rest.length === 0 ? undefined : { ...value, value: omit((value as { value?: unknown }).value, rest) };
+    if (value.$case !== name) return value;
+    return rest === undefined ? undefined : { ...value, value: omit((value as { value?: unknown }).value, rest) };
   }
-  const { form, name } = stepOf(step);
   const part = (value as Readonly<Record<string, unknown>>)[name];
-  return { ...value, [name]: rest.length > 0 ? omit(part, rest) : form === "plain" ? zeroValue(part) : undefined };
+  return { ...value, [name]: rest !== undefined ? omit(part, rest) : form === "plain" ? zeroValue(part) : undefined };
 }
 
-/** Parses "name" or "name?". */
-function stepOf(step: string): { readonly name: string; readonly form: "plain" | "optional" } {
-  return step.endsWith("?") ? { name: step.slice(0, -1), form: "optional" } : { name: step, form: "plain" };
+/** Each step is "name" or "name?". */
+function parseSteps([step, ...rest]: readonly string[]): Step | undefined {
+  if (step === undefined) return undefined;
+  return { name: step.replace(/\?$/, ""), form: step.endsWith("?") ? "optional" : "plain", rest: parseSteps(rest) };
 }
 
 /** The value that an absent field decodes to: empty for lists and maps, undefined for messages. */
