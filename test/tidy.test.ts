@@ -78,7 +78,13 @@ const LAYERS: readonly Layer[] = [
     packages: /^(raft-ts$|node:)/,
     forbidden: [CLOCK, RANDOM],
   },
-  { name: "manager/store", files: /^manager\/store\//, may: /^proto\//, packages: NONE, forbidden: [CLOCK, RANDOM] },
+  {
+    name: "manager/store",
+    files: /^manager\/store\//,
+    may: /^proto\//,
+    packages: /^@bufbuild\/protobuf\/wire$/,
+    forbidden: [CLOCK, RANDOM],
+  },
   {
     name: "manager/pass.ts",
     files: /^manager\/pass\.ts$/,

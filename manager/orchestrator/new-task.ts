@@ -73,7 +73,9 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  const normalized = normalizeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
+  const spec = like?.spec ?? service.spec.task;
+  // Normalizing copies the specification, but tasks must share it to save memory.
+  const normalized = { ...normalizeTask({ ...task, spec }), spec, ports: like?.ports ?? [] };
   return waits || !mustWait(tx, service, normalized) ? normalized : { ...normalized, desiredState: TaskState.READY };
 }
 

@@ -1,9 +1,10 @@
 // Saves the state as StoreChanges messages that create every object. Concatenated they form one message, because
 // protobuf merges repeated fields, so chunks can be encoded one at a time while the manager keeps working.
 
+import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
-import { levelStamp } from "../../proto/model/stored-changes.ts";
-import { messageOf } from "./events.ts";
+import { levelStamp, stripLevelStamp } from "../../proto/model/stored-changes.ts";
+import { type KindAndObject, messageOf, normalizeObject } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import type { Tables } from "./tables.ts";
 
@@ -19,6 +20,18 @@ export function savedTables(tables: Tables, saving: SaveMode): Iterable<Uint8Arr
     objects: saving === "whole" ? tables.rows[kind].all() : withoutSecrets(tables, kind),
   }));
   return pieces(lists, levelStamp(tables.needsLevel));
+}
+
+/** Decodes a saved state one chunk at a time, so that the caller can compact the objects before all are in memory. */
+export function* savedObjects(snapshot: Uint8Array): Generator<KindAndObject, void, undefined> {
+  const bytes = stripLevelStamp(snapshot);
+  const reader = new BinaryReader(bytes);
+  while (reader.pos < reader.len) {
+    const start = reader.pos;
+    for (let count = 0; count < PIECE_OBJECTS && reader.pos < reader.len; count += 1) reader.skip(reader.tag()[1]);
+    for (const { object } of StoreChanges.decode(bytes.subarray(start, reader.pos)).changes)
+      if (object !== undefined) yield normalizeObject(object);
+  }
 }
 
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {

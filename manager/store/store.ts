@@ -10,15 +10,15 @@ import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.t
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Feature, FeatureFinder } from "../../proto/model/feature-finder.ts";
 import { features } from "../../proto/model/features.ts";
-import { decodeStored } from "../../proto/model/stored-changes.ts";
 import { type Origin, type StoreCommit, type StoreEvent, eventOf, normalizeObject } from "./events.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
 import { notAppliedError } from "./not-applied.ts";
 import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
-import { type SaveMode, savedTables } from "./snapshot.ts";
+import { type SaveMode, savedObjects, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { Tables } from "./tables.ts";
+import { taskSharing } from "./task-sharing.ts";
 import { Transactions } from "./transaction.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
@@ -160,9 +160,9 @@ export class Store implements ReplayTarget {
     const gone = new Map(this.#rows().map((row) => [`${row.kind}/${row.object.id}`, row]));
     const events: StoreEvent[] = [];
     let newest = { version: -1, updatedAtMs: 0 };
-    for (const { object } of decodeStored(snapshot).changes) {
-      if (object === undefined) continue;
-      const normalized = normalizeObject(object);
+    // Decode everything first, so that a damaged snapshot changes nothing.
+    const objects = Array.from(savedObjects(snapshot), taskSharing(this.#view));
+    for (const normalized of objects) {
       if (normalized.object.meta.version > newest.version) newest = normalized.object.meta;
       const old = this.#committed.rows[normalized.kind].get(normalized.object.id);
       gone.delete(`${normalized.kind}/${normalized.object.id}`);
@@ -191,11 +191,12 @@ export class Store implements ReplayTarget {
   apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void {
     this.#undoFrom(0);
     const events: StoreEvent[] = [];
+    const share = taskSharing(this.#view);
     for (const { action, object } of changes.changes) {
       if (object === undefined) continue;
       const normalized = normalizeObject(object);
       const old = this.#committed.rows[normalized.kind].get(normalized.object.id);
-      const after = action === StoreChange_Action.REMOVE ? undefined : normalized.object;
+      const after = action === StoreChange_Action.REMOVE ? undefined : share(normalized).object;
       const event = eventOf(normalized.kind, { old, object: after });
       if (event !== undefined) events.push(event);
     }
