@@ -5,7 +5,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
 import { type Affinity, parseAffinity } from "../../proto/model/service/affinity.ts";
 import { meetsPlatforms, runsOneOf } from "../../proto/model/service/placement.ts";
-import { type Constraint, meetsConstraint, parseConstraint } from "../../proto/model/service/constraint.ts";
+import { meetsConstraint, parseConstraint } from "../../proto/model/service/constraint.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
@@ -36,6 +36,8 @@ import {
 
 export interface Filter {
   readonly accepts: (load: NodeLoad) => boolean;
+  /** Only for filters that read nothing but the node object. Filters with equal keys accept the same nodes. */
+  readonly cacheKey?: string;
   /** Summarizes why `count` nodes were rejected. */
   readonly reason: (count: number) => string;
   /** Explains why this node is rejected. Empty exactly when it is accepted. */
@@ -58,7 +60,7 @@ export function filtersFor({ encryptedNetwork, task, placement, returnsTo }: Pla
     ownNode(task),
     available(returnsTo),
     formatLevelFilter(Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level)),
-    constrained(placement.constraints.map(parseConstraint)),
+    constrained(placement.constraints),
     platforms(placement.platforms),
     imagePlatforms(placement.imagePlatforms),
     userNamespaces(task),
@@ -108,6 +110,7 @@ function available(returnsTo: string | undefined): Filter {
   const accepts = ({ node }: NodeLoad): boolean => (node.id === returnsTo ? takesBack(node) : isAvailable(node));
   return {
     accepts,
+    cacheKey: `available ${returnsTo ?? ""}`,
     reason: (count) => `${nodes(count)} not available for new tasks`,
     refusals: (load) => (accepts(load) ? [] : [rejectedByState(load.node)]),
   };
@@ -135,10 +138,12 @@ export function formatLevelFilter(level: number): Filter | undefined {
   };
 }
 
-function constrained(constraints: readonly Constraint[]): Filter | undefined {
-  if (constraints.length === 0) return undefined;
+function constrained(texts: readonly string[]): Filter | undefined {
+  if (texts.length === 0) return undefined;
+  const constraints = texts.map(parseConstraint);
   return {
     accepts: ({ node }) => constraints.every((constraint) => meetsConstraint(node, constraint)),
+    cacheKey: `constraints ${JSON.stringify(texts)}`,
     reason: (count) => `scheduling constraints not satisfied on ${nodes(count)}`,
     refusals: ({ node }) =>
       constraints

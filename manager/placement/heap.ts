@@ -14,6 +14,12 @@ export class Heap<T> {
     return this.#items[0];
   }
 
+  /** Adds an item that is better than all others. */
+  addBest(item: T): void {
+    for (let at = this.#items.length; at > 0; at = (at - 1) >> 1) this.#items[at] = this.#items[(at - 1) >> 1] as T;
+    this.#items[0] = item;
+  }
+
   /** Restores the heap order after the best item has become worse. */
   worsened(): void {
     this.#sink(0);

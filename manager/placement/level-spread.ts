@@ -6,9 +6,13 @@ import type { ChooserInput, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import type { NodeLoad } from "./node-load.ts";
 
+/** After this many rejected nodes, it pays to cache the eligible ones for later placements. */
+const NARROW_AFTER = 16;
+
 export class LevelSpread implements Chooser {
   readonly #choice: ChooserInput;
   #looks = 0;
+  #rejections = 0;
   #walk: Iterator<NodeLoad>;
   /** Nodes not rejected in this walk, which the next walk covers. */
   #left = new Set<NodeLoad>();
@@ -26,7 +30,7 @@ export class LevelSpread implements Chooser {
 
   constructor(choice: ChooserInput) {
     this.#choice = choice;
-    this.#walk = choice.book.byTasks();
+    this.#walk = choice.book.byTasks(choice.filters);
   }
 
   get looks(): number {
@@ -55,7 +59,7 @@ export class LevelSpread implements Chooser {
 
   /** The level only rises, to the count of an accepted node or of one that just received a task. */
   #isNext(load: NodeLoad): boolean {
-    const { request, filters, now } = this.#choice;
+    const { book, request, filters, now } = this.#choice;
     const { serviceId } = request.task;
     this.#looks += 1;
     const tasks = load.tasksOf(serviceId);
@@ -69,6 +73,8 @@ export class LevelSpread implements Chooser {
       return false;
     }
     if (!acceptsAll(filters, load)) {
+      this.#rejections += 1;
+      if (this.#rejections === NARROW_AFTER) book.narrow(filters);
       this.#left.delete(load);
       return false;
     }
@@ -86,7 +92,7 @@ export class LevelSpread implements Chooser {
       this.#rank = this.#nextRank;
       this.#nextRank = Number.POSITIVE_INFINITY;
       this.#level = 0;
-      this.#walk = this.#choice.book.byTasks();
+      this.#walk = this.#choice.book.byTasks(this.#choice.filters);
     } else return false;
     this.#nextLevel = Number.POSITIVE_INFINITY;
     this.#left = new Set();

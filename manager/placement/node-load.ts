@@ -19,7 +19,7 @@ interface ServiceLoad {
   /** The newest task, which supplies the service's name and labels. */
   sample: NormalizedTask;
   /** Failure times on this node, keyed by task ID. Only the short retained history is covered. */
-  readonly failedAtMs: Map<string, UnixMs>;
+  failedAtMs: Map<string, UnixMs> | undefined;
 }
 
 /** The total and unreserved amount of a resource. */
@@ -77,6 +77,15 @@ export class NodeLoad {
     return { total: this.#generic.total(request), free: this.#generic.free(request) };
   }
 
+  /** Whether the node has desired or failed tasks of the service. */
+  hasService(serviceId: string): boolean {
+    return this.#services.has(serviceId);
+  }
+
+  serviceIds(): Iterable<string> {
+    return this.#services.keys();
+  }
+
   tasksOf(serviceId: string): number {
     return this.#services.get(serviceId)?.tasks ?? 0;
   }
@@ -87,19 +96,23 @@ export class NodeLoad {
     return [...failed.values()].filter((at) => at > now - FAILURES_WINDOW_MS).length >= FAILURES_MAX;
   }
 
-  /** Adds or updates a task of this node. */
-  put(task: NormalizedTask): void {
+  /** Adds or updates a task of this node. Returns false if the load is known to be unchanged. */
+  put(task: NormalizedTask): boolean {
     const before = this.#counted.get(task.id);
     if (before !== undefined) {
       if (countsLike(before, task)) {
         this.#counted.set(task.id, task);
-        return;
+        // The sample would otherwise keep the task's previous version in memory.
+        const service = this.#services.get(task.serviceId);
+        if (service?.sample === before) service.sample = task;
+        return false;
       }
       this.drop(task.id);
     }
-    if (task.status.state < TaskState.ASSIGNED) return;
+    if (task.status.state < TaskState.ASSIGNED) return before !== undefined;
     this.#counted.set(task.id, task);
     this.#count(task, 1);
+    return true;
   }
 
   /** Removes a task. An unknown ID is ignored. */
@@ -157,8 +170,8 @@ export class NodeLoad {
     const { state, atMs } = task.status;
     const service = this.#service(task);
     if (isTerminal(state)) {
-      if (by < 0) service.failedAtMs.delete(task.id);
-      else if (isFailed(state)) service.failedAtMs.set(task.id, atMs);
+      if (by < 0) service.failedAtMs?.delete(task.id);
+      else if (isFailed(state)) (service.failedAtMs ??= new Map()).set(task.id, atMs);
     } else {
       this.#nanoCpus += by * task.spec.reservations.nanoCpus;
       this.#memoryBytes += by * task.spec.reservations.memoryBytes;
@@ -170,7 +183,7 @@ export class NodeLoad {
         this.#countRepelled(task, by);
       }
     }
-    if (service.tasks === 0 && service.failedAtMs.size === 0) this.#services.delete(task.serviceId);
+    if (service.tasks === 0 && (service.failedAtMs?.size ?? 0) === 0) this.#services.delete(task.serviceId);
   }
 
   #countPorts({ id, ports }: NormalizedTask, by: 1 | -1): void {
@@ -204,7 +217,7 @@ export class NodeLoad {
       service.sample = task;
       return service;
     }
-    const made = { tasks: 0, sample: task, failedAtMs: new Map<string, UnixMs>() };
+    const made = { tasks: 0, sample: task, failedAtMs: undefined };
     this.#services.set(task.serviceId, made);
     return made;
   }

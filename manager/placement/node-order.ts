@@ -31,9 +31,10 @@ export class NodeOrder {
     this.#counts.splice(this.#firstAbove(count) - 1, 1);
   }
 
-  /** Call this after the node's task count changed. */
+  /** Call this after the node's task count changed. A node that was not added is ignored. */
   moved(load: NodeLoad): void {
-    if (this.#countOf.get(load) === load.tasks) return;
+    const count = this.#countOf.get(load);
+    if (count === undefined || count === load.tasks) return;
     this.remove(load);
     this.add(load);
   }

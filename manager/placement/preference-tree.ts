@@ -3,21 +3,18 @@
 // with the fewest tasks of the service that still has a suitable node, and the strategy orders the nodes of a leaf.
 // Binpack without preferences has a single leaf. Nodes with a nearly full disk are used only as a last resort.
 
-import type { PlacementPreference } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
-import { type NodeProperty, parseSpread, nodePropertyValue } from "../../proto/model/service/constraint.ts";
 import type { ChooserInput, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { NodeLoad } from "./node-load.ts";
+import { type NodeGroup, type NodeRanking, type Rank, rankOf } from "./node-ranking.ts";
 
 interface Candidate {
-  readonly load: NodeLoad;
+  rank: Rank;
   readonly faulty: boolean;
   /** Tasks of the service. */
   tasks: number;
-  /** Used only by binpack. */
-  utilization: number;
 }
 
 /** A group of nodes, with its subgroups or, at a leaf, its nodes. */
@@ -27,12 +24,17 @@ interface Branch {
   tasks: number;
   allTasks: number;
   readonly parts: Heap<Branch> | undefined;
+  /** The nodes that have the service, whose order therefore differs from the ranking. */
   readonly nodes: Heap<Candidate>;
+  /** The eligible nodes, of which the first `visited` were rejected or added to `nodes`. */
+  readonly ranks: readonly Rank[];
+  visited: number;
 }
 
 export class PreferenceTree implements Chooser {
   readonly #choice: ChooserInput;
   #looks = 0;
+  #ranking: NodeRanking;
   #root: Branch;
   /** How nodes with a nearly full disk have been treated so far. */
   #fullDisks: "none seen" | "passed over" | "used" = "none seen";
@@ -42,6 +44,7 @@ export class PreferenceTree implements Chooser {
 
   constructor(choice: ChooserInput) {
     this.#choice = choice;
+    this.#ranking = choice.book.ranking(choice.request.placement, choice.filters);
     this.#root = this.#tree();
   }
 
@@ -57,15 +60,16 @@ export class PreferenceTree implements Chooser {
     }
     if (this.#current === undefined && this.#fullDisks === "passed over") {
       this.#fullDisks = "used";
+      this.#ranking = this.#choice.book.ranking(this.#choice.request.placement, this.#choice.filters);
       this.#root = this.#tree();
       return this.next();
     }
-    return this.#current?.load;
+    return this.#current?.rank.load;
   }
 
   taken(): void {
     if (this.#current === undefined) return;
-    this.#current.utilization = this.#current.load.utilization;
+    this.#current.rank = rankOf(this.#current.rank.load);
     this.#current.tasks += 1;
     for (const branch of this.#path) {
       branch.tasks += 1;
@@ -81,11 +85,8 @@ export class PreferenceTree implements Chooser {
   /** Returns the group's best node, dropping exhausted groups and nodes on the way. */
   #find(branch: Branch, path: Branch[]): Candidate | undefined {
     path.push(branch);
-    const { parts, nodes } = branch;
-    if (parts === undefined) {
-      while (nodes.best !== undefined && !this.#accepts(nodes.best.load)) nodes.drop();
-      return nodes.best;
-    }
+    const { parts } = branch;
+    if (parts === undefined) return this.#findInLeaf(branch);
     for (let part = parts.best; part !== undefined; part = parts.best) {
       const depth = path.length;
       const found = this.#find(part, path);
@@ -96,7 +97,27 @@ export class PreferenceTree implements Chooser {
     return undefined;
   }
 
+  /** Merges the nodes that have the service with the ranked ones that do not. */
+  #findInLeaf(leaf: Branch): Candidate | undefined {
+    const { nodes, ranks } = leaf;
+    const { serviceId } = this.#choice.request.task;
+    for (;;) {
+      const { best } = nodes;
+      const rank = ranks[leaf.visited];
+      const next = rank && { rank, faulty: false, tasks: 0 };
+      if (next !== undefined && (best === undefined || this.#isBetter({ a: next, b: best }))) {
+        leaf.visited += 1;
+        if (!this.#accepts(next.rank.load) || next.rank.load.hasService(serviceId)) continue;
+        nodes.addBest(next);
+        return next;
+      }
+      if (best === undefined || this.#accepts(best.rank.load)) return best;
+      nodes.drop();
+    }
+  }
+
   #accepts(load: NodeLoad): boolean {
+    this.#looks += 1;
     if (!acceptsAll(this.#choice.filters, load)) return false;
     if (!load.node.description.diskNearlyFull || this.#fullDisks === "used") return true;
     this.#fullDisks = "passed over";
@@ -106,63 +127,43 @@ export class PreferenceTree implements Chooser {
   #tree(): Branch {
     const { request, book, now } = this.#choice;
     const { serviceId } = request.task;
-    const isPacked = request.placement.strategy === Placement_Strategy.BINPACK;
-    const candidates: Candidate[] = [];
-    for (const load of book.all())
-      candidates.push({
-        load,
-        faulty: load.isFaulty(serviceId, now),
-        tasks: load.tasksOf(serviceId),
-        utilization: isPacked ? load.utilization : 0,
-      });
-    this.#looks += candidates.length;
-    return this.#branch("", candidates, subjectsOf(request.placement.preferences));
-  }
-
-  #branch(value: string, candidates: readonly Candidate[], subjects: readonly NodeProperty[]): Branch {
-    const tasks = candidates.reduce((sum, each) => sum + each.tasks, 0);
-    const allTasks = candidates.reduce((sum, { load }) => sum + load.tasks, 0);
-    const [subject, ...deeper] = subjects;
-    if (subject === undefined)
-      return { value, tasks, allTasks, parts: undefined, nodes: new Heap(candidates, this.#order()) };
-    const groups = new Map<string, Candidate[]>();
-    for (const candidate of candidates) {
-      const key = nodePropertyValue(candidate.load.node, subject);
-      const group = groups.get(key);
-      if (group === undefined) groups.set(key, [candidate]);
-      else group.push(candidate);
+    const byGroup = new Map<NodeGroup, Candidate[]>();
+    for (const load of book.withService(serviceId)) {
+      this.#looks += 1;
+      const candidate = { rank: rankOf(load), faulty: load.isFaulty(serviceId, now), tasks: load.tasksOf(serviceId) };
+      for (const group of this.#ranking.groupsOf(load)) {
+        const candidates = byGroup.get(group);
+        if (candidates === undefined) byGroup.set(group, [candidate]);
+        else candidates.push(candidate);
+      }
     }
-    const parts = [...groups].map(([key, group]) => this.#branch(key, group, deeper));
-    return { value, tasks, allTasks, parts: new Heap(parts, hasFewer), nodes: new Heap<Candidate>([], this.#order()) };
+    return this.#branch("", this.#ranking.root, byGroup);
   }
 
-  #order(): (pair: { readonly a: Candidate; readonly b: Candidate }) => boolean {
-    return this.#choice.request.placement.strategy === Placement_Strategy.BINPACK ? isFuller : isEmptier;
+  #branch(value: string, group: NodeGroup, byGroup: ReadonlyMap<NodeGroup, readonly Candidate[]>): Branch {
+    this.#looks += 1;
+    const candidates = byGroup.get(group) ?? [];
+    const parts = Array.from(group.subgroups, ([key, subgroup]) => this.#branch(key, subgroup, byGroup));
+    const isLeaf = parts.length === 0;
+    return {
+      value,
+      tasks: candidates.reduce((sum, { tasks }) => sum + tasks, 0),
+      allTasks: group.tasks,
+      parts: isLeaf ? undefined : new Heap(parts, hasFewer),
+      nodes: new Heap(isLeaf ? candidates : [], (pair) => this.#isBetter(pair)),
+      ranks: group.ranks,
+      visited: 0,
+    };
   }
-}
 
-function subjectsOf(preferences: readonly PlacementPreference[]): readonly NodeProperty[] {
-  return preferences.flatMap(({ spread }) => parseSpread(spread) ?? []);
+  #isBetter({ a, b }: { readonly a: Candidate; readonly b: Candidate }): boolean {
+    if (a.faulty !== b.faulty) return b.faulty;
+    const isPacked = this.#choice.request.placement.strategy === Placement_Strategy.BINPACK;
+    return isPacked || a.tasks === b.tasks ? this.#ranking.compare(a.rank, b.rank) < 0 : a.tasks < b.tasks;
+  }
 }
 
 function hasFewer({ a, b }: { readonly a: Branch; readonly b: Branch }): boolean {
   if (a.tasks !== b.tasks) return a.tasks < b.tasks;
   return a.allTasks === b.allTasks ? a.value < b.value : a.allTasks < b.allTasks;
-}
-
-function isEmptier({ a, b }: { readonly a: Candidate; readonly b: Candidate }): boolean {
-  if (a.faulty !== b.faulty) return b.faulty;
-  if (a.tasks !== b.tasks) return a.tasks < b.tasks;
-  return a.load.tasks === b.load.tasks ? a.load.node.id < b.load.node.id : a.load.tasks < b.load.tasks;
-}
-
-/** Prefers nodes that already have tasks, then the fuller node, then the one with fewer free resources. */
-function isFuller({ a, b }: { readonly a: Candidate; readonly b: Candidate }): boolean {
-  if (a.faulty !== b.faulty) return b.faulty;
-  const empty = Number(a.load.tasks === 0) - Number(b.load.tasks === 0);
-  if (empty !== 0) return empty < 0;
-  if (a.utilization !== b.utilization) return a.utilization > b.utilization;
-  if (a.load.tasks !== b.load.tasks) return a.load.tasks > b.load.tasks;
-  const free = a.load.memory.free - b.load.memory.free || a.load.cpus.free - b.load.cpus.free;
-  return free === 0 ? a.load.node.id < b.load.node.id : free < 0;
 }
