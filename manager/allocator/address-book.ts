@@ -11,6 +11,7 @@ import type {
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { spanOf } from "../addresses/span.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { ShardedMap } from "../store/sharded-map.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { AddressSet } from "./address-set.ts";
 
@@ -32,7 +33,7 @@ export class AddressBook {
   /** Keyed by network ID, with one set per subnet. */
   readonly #sets = new Map<string, readonly AddressSet[]>();
   /** Keyed by task, service or node ID. Objects without addresses are omitted. */
-  readonly #held = new Map<string, readonly Held[]>();
+  readonly #held = new ShardedMap<readonly Held[]>();
   /** IDs of tasks, services and nodes that changed. */
   readonly #stale = new Set<string>();
   readonly #staleNetworks = new Set<string>();

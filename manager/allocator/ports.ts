@@ -13,6 +13,9 @@ import { earlierPorts, liveTasks } from "./task-ports.ts";
 /** The same range as in Docker and Kubernetes. */
 export const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
 
+/** Services and tasks read per `sync`, which takes a few milliseconds. */
+const READS_MAX = 4_000;
+
 export type PortsOutcome =
   | { readonly kind: "found"; readonly ports: readonly PortConfig[] }
   | { readonly kind: "waits"; readonly error: string };
@@ -34,10 +37,18 @@ export class PortBook {
     if (event.kind === "service") this.#stale.add(event.object.id);
   }
 
-  sync(tx: ReadTx): void {
+  /** Applies changes. Returns false if it stopped early and the book is still incomplete. */
+  sync(tx: ReadTx): boolean {
     if (!this.#isRead) for (const { id } of tx.services.all()) this.#stale.add(id);
     this.#isRead = true;
-    for (const id of this.#stale) this.wrote(tx, id, liveTasks(tx, id));
+    let reads = 0;
+    for (const id of this.#stale) {
+      if (reads >= READS_MAX) return false;
+      const tasks = liveTasks(tx, id);
+      this.wrote(tx, id, tasks);
+      reads += 1 + tasks.length;
+    }
+    return true;
   }
 
   /** Records a service that was just written, with its live tasks. */

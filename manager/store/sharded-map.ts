@@ -31,7 +31,8 @@ export class ShardedMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
 
   /** The order is arbitrary, but deterministic for the same insertions. */
   values(): readonly T[] {
-    return this.#parts.flatMap((part) => [...part.values()]);
+    // This is many times faster than flatMap.
+    return ([] as T[]).concat(...this.#parts.map((part) => [...part.values()]));
   }
 
   get size(): number {

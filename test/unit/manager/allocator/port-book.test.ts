@@ -1,0 +1,28 @@
+// Tests that a new leader reads the published ports of a large cluster in several runs, and assigns none until it has.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AllocatePass } from "../../../../manager/allocator/allocate.ts";
+import { DYNAMIC, PortBook } from "../../../../manager/allocator/ports.ts";
+import { createdEvent } from "../../../../manager/store/events.ts";
+import { Tables } from "../../../../manager/store/tables.ts";
+import { Transactions } from "../../../../manager/store/transaction.ts";
+import { Service } from "../../../../proto/gen/objects.ts";
+import { normalizeService } from "../../../../proto/model/objects.ts";
+
+test("a port of the last of many services is not assigned again", () => {
+  const tables = new Tables();
+  const plain = normalizeService(Service.create());
+  for (let index = 0; index < 5_000; index += 1) tables.rows.service.put(`s${index}`, { ...plain, id: `s${index}` });
+  const endpoint = { ports: [{ targetPort: 80, publishedPort: DYNAMIC.first }] };
+  tables.rows.service.put("last", normalizeService(Service.create({ id: "last", endpoint })));
+  const added = normalizeService(Service.create({ id: "new", spec: { endpoint: { ports: [{ targetPort: 80 }] } } }));
+  tables.rows.service.put(added.id, added);
+  const tx = new Transactions(tables).begin({ version: 1, atMs: 0 });
+  assert.equal(new PortBook().sync(tx), false);
+
+  const pass = new AllocatePass(() => "network");
+  pass.observe(createdEvent("service", added));
+  for (let run = 0; run < 20; run += 1) pass.run(tx, 0, 100);
+  assert.equal(tx.services.get(added.id)?.endpoint?.ports[0]?.publishedPort, DYNAMIC.first + 1);
+});
