@@ -3,7 +3,7 @@
 // - `--seeds 1000 [--from 1]` runs many seeds on all CPUs and prints the first failure.
 // - `--twice 5` repeats every fifth run and compares the results.
 // - `--regressions` starts with the seeds that once failed.
-// - `--scale` measures placement on thousands of nodes.
+// - `--scale` checks how costs grow with thousands of nodes. It has its own options (scale/run.ts).
 // - `--stacks` deploys stacks, `--volumes` runs stateful services, and `--updates` interleaves updates with other
 //   operations, all under the same faults.
 
@@ -14,7 +14,7 @@ import { Worker, isMainThread, parentPort, workerData } from "node:worker_thread
 import { defined } from "../../proto/base/assert.ts";
 import { wholeNumber } from "../support/whole-number.ts";
 import { REGRESSIONS } from "./regressions.ts";
-import { runScale } from "./scale-run.ts";
+import { runScale } from "./scale/run.ts";
 import { type Outcome, simulate } from "./simulation.ts";
 import { onThreads } from "./threads.ts";
 import { WORKLOADS, type WorkloadName } from "./workload.ts";
@@ -43,8 +43,6 @@ const PROGRESS_EVERY = 100;
 const GAPS_SHARE_MAX = 0.05;
 /** This many runs must cover every situation that their workload counts. */
 const RUNS_FOR_ALL_SITUATIONS = 24;
-/** Three semi-spaces of --max-semi-space-size=8, as set in deploy/bin/tsswarmd. */
-const YOUNG_MB = 24;
 
 async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
   const outcome = await simulate({ seed, workload });
@@ -122,21 +120,8 @@ async function show({ seed, outcome }: Report, workload: Workload): Promise<void
   console.log(`full trace: npm run sim -- ${workload === undefined ? "" : `--${workload} `}${seed}`);
 }
 
-/** Runs in a thread with the daemon's heap settings. */
-async function scale(): Promise<boolean> {
-  const options = {
-    workerData: "scale",
-    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB, maxOldGenerationSizeMb: 4_096 },
-  };
-  const worker = new Worker(fileURLToPath(import.meta.url), options);
-  return new Promise((resolve, reject) => {
-    worker.on("message", resolve);
-    worker.on("error", reject);
-    worker.on("exit", (code) => reject(new Error(`the thread ended with ${code} before it had measured`)));
-  });
-}
-
 async function main(): Promise<boolean> {
+  if (process.argv.includes("--scale")) return runScale();
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
@@ -147,10 +132,8 @@ async function main(): Promise<boolean> {
       stacks: { type: "boolean", default: false },
       volumes: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
-      scale: { type: "boolean", default: false },
     },
   });
-  if (values.scale) return scale();
   const [workload, other] = WORKLOADS.filter((name) => values[name]);
   if (other !== undefined) throw new RangeError(`a run has --${workload} or --${other}, not both`);
   const [seed = "1", ...more] = positionals;
@@ -169,5 +152,4 @@ async function main(): Promise<boolean> {
 }
 
 if (isMainThread) process.exitCode = (await main()) ? 0 : 1;
-else if (workerData === "scale") defined(parentPort, "the parent").postMessage(await runScale());
 else await work(workerData as Job);

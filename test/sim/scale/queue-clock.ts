@@ -2,7 +2,7 @@
 // measurement.
 
 import { openSync, readSync } from "node:fs";
-import { NS_PER_MS } from "../../proto/base/units.ts";
+import { NS_PER_MS } from "../../../proto/base/units.ts";
 
 /** The clock returns milliseconds since the thread started, or always 0 if the kernel does not count them. */
 export function queueClock(): () => number {
