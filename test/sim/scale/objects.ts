@@ -41,7 +41,7 @@ export function nodeOf(id: string, index: number): NormalizedNode {
 export function overlayOf(id: string, index: number): NormalizedNetwork {
   const spec = NetworkSpec.create({ name: `overlay-${index}`, driver: OVERLAY_DRIVER });
   const ipam = [withIpamDefaults({ subnet: `10.${100 + (index >> 8)}.${index & 255}.0/24`, ipRange: "", gateway: "" })];
-  return normalizeNetwork(Network.create({ id, spec, ipam, vni: VNI_FIRST + index }));
+  return normalizeNetwork({ ...Network.create({ id, spec, vni: VNI_FIRST + index }), ipam });
 }
 
 export interface ServiceShape {
@@ -53,14 +53,16 @@ export interface ServiceShape {
 
 export function serviceOf(id: string, { index, networkId, placement, replicas }: ServiceShape): NormalizedService {
   const name = `service-${index}`;
+  const env: readonly string[] = ["A=1", "B=2"];
+  const networks: readonly { readonly target: string }[] = [{ target: networkId }];
   const spec = ServiceSpec.create({
     name,
     labels: { team: "web" },
     mode: { $case: "replicated", value: { replicas } },
     task: {
-      container: { image: `registry.example/team/${name}:1`, env: ["A=1", "B=2"] },
+      container: { image: `registry.example/team/${name}:1`, env },
       reservations: { nanoCpus: 1e8, memoryBytes: 2 ** 26 },
-      networks: [{ target: networkId }],
+      networks,
       placement,
     },
   });

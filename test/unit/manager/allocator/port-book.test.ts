@@ -8,15 +8,20 @@ import { createdEvent } from "../../../../manager/store/events.ts";
 import { Tables } from "../../../../manager/store/tables.ts";
 import { Transactions } from "../../../../manager/store/transaction.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
+import { PortConfig } from "../../../../proto/gen/specs.ts";
 import { normalizeService } from "../../../../proto/model/objects.ts";
+
+function ports(publishedPort: number): readonly PortConfig[] {
+  return [PortConfig.create({ targetPort: 80, publishedPort })];
+}
 
 test("a port of the last of many services is not assigned again", () => {
   const tables = new Tables();
   const plain = normalizeService(Service.create());
   for (let index = 0; index < 5_000; index += 1) tables.rows.service.put(`s${index}`, { ...plain, id: `s${index}` });
-  const endpoint = { ports: [{ targetPort: 80, publishedPort: DYNAMIC.first }] };
+  const endpoint = { ports: ports(DYNAMIC.first) };
   tables.rows.service.put("last", normalizeService(Service.create({ id: "last", endpoint })));
-  const added = normalizeService(Service.create({ id: "new", spec: { endpoint: { ports: [{ targetPort: 80 }] } } }));
+  const added = normalizeService(Service.create({ id: "new", spec: { endpoint: { ports: ports(0) } } }));
   tables.rows.service.put(added.id, added);
   const tx = new Transactions(tables).begin({ version: 1, atMs: 0 });
   assert.equal(new PortBook().sync(tx), false);

@@ -19,7 +19,10 @@ const PLACEMENTS: readonly Placement[] = [
   {},
   { preferences: [{ spread: "node.labels.zone" }] },
   { strategy: Placement_Strategy.BINPACK },
-].flatMap((each) => [Placement.create(each), Placement.create({ ...each, constraints: ["node.labels.zone!=0"] })]);
+].flatMap((each) => [
+  { ...Placement.create(), ...each },
+  { ...Placement.create(), ...each, constraints: ["node.labels.zone!=0"] },
+]);
 
 class Fleet {
   readonly #tables = new Tables();
