@@ -110,3 +110,16 @@ test("the CLI runs with the empty code cache of a cross build, and reports trunc
   truncateSync(join(dir, SCRIPTS_FILE), 100);
   await assert.rejects(run(process.execPath, words), /command.pack is truncated/);
 });
+
+test("the launcher's flags do not conflict with a user's choice of CA store", async () => {
+  for (const choice of [
+    { NODE_USE_SYSTEM_CA: "1" },
+    { NODE_OPTIONS: "--use-system-ca" },
+    { NODE_OPTIONS: "--use-bundled-ca" },
+  ]) {
+    const { stdout } = await run(join(ROOT, "deploy/bin/tsswarm"), ["--version"], {
+      env: { ...process.env, ...choice },
+    });
+    assert.match(stdout, /^tsswarm version /);
+  }
+});
