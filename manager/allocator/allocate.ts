@@ -97,7 +97,8 @@ export class AllocatePass implements Pass {
   #run(tx: WriteTx, run: Run): UnixMs | null {
     const marked = this.#tasks.size + this.#services.size + this.#nodes.size + this.#attachments.size;
     if (marked === 0 && !this.#addresses.hasChanges()) return null;
-    if (!this.#addresses.sync(tx) || !this.#ports.sync(tx)) return run.now;
+    // Addresses come last, because their unread changes are what brings the next run past the check above.
+    if (!this.#ports.sync(tx) || !this.#addresses.sync(tx)) return run.now;
     const before = [
       visit(tx, this.#nodes, (id) => this.#node(tx, id, run)),
       visit(tx, this.#services, (id) => this.#service(tx, id, run)),
