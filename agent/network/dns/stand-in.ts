@@ -33,6 +33,8 @@ export async function runStandIn(options: StandInOptions, signal: AbortSignal): 
   const served = new Map<string, Resolver>();
   for (const resolver of running.flatMap((record) => resolverOf(record) ?? []))
     if (records.has(resolver.containerId)) served.set(resolver.containerId, resolver);
+  // The network thread has sockets too. It starts again on its next use.
+  await options.worker.stop();
   closeSocketsExcept(running.flatMap(({ containerId, tcp, udp }) => (served.has(containerId) ? [tcp, udp] : [])));
   const warn = (error: unknown): void => logger.warn("failed to serve a container", { error: errorText(error) });
   await Promise.all([...served.values()].map((resolver) => resolvers.serve(resolver).catch(warn)));
