@@ -33,7 +33,7 @@ export interface NetworkJob {
   readonly pid?: number;
   /** Run in the network namespace pinned at this path. */
   readonly path?: string;
-  /** Put the links that the messages create or change into the network namespace pinned at this path. */
+  /** Put the links that the messages create or change into the namespace that is already pinned at this path. */
   readonly into?: string;
 }
 

@@ -137,7 +137,7 @@ export class Http2Request {
       case TYPE.reset:
         throw new Error(`the stream was reset with code ${payload.readUInt32BE()}`);
       case TYPE.goAway:
-        // A stopping daemon still finishes the streams that it has accepted.
+        // The daemon may still finish a stream that it has accepted.
         if (payload.readUInt32BE() < STREAM) throw new Error("the stream was refused");
         return;
       default:
