@@ -12,6 +12,7 @@ import { after, before, test } from "node:test";
 
 import { checkKernel } from "../../native/index.ts";
 import { spinUntil } from "../support/spin-until.ts";
+import { untilPasses } from "../support/until-passes.ts";
 import { BridgeLab, FAMILIES, NODE, OUTSIDE, OUTSIDE_V6, bound, inside, ports, sh } from "./support/bridge-lab.ts";
 import { LOST_MS, Peer, call } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
@@ -307,7 +308,11 @@ function tests(): void {
     await lab.network.stop({ remove: false }, bound());
     const reached = { protocol: "tcp", host: NODE, port: 8085 } as const;
     assert.equal(await lab.outside.call(reached), `${lives.id} ${OUTSIDE}`, "without an agent");
+    const hasVeth = (): boolean => sh("ip -br link show").includes(`ts${ends.id.padEnd(13, "c")}@`);
+    assert.ok(hasVeth());
     await ends.peer.stop();
+    // The kernel deletes a namespace's links some time after its last process exits.
+    await untilPasses(() => assert.ok(!hasVeth()));
     // A process that took the port meanwhile is reported, and the container keeps the port.
     const program = createServer((socket) => socket.end("program"));
     await once(program.listen(8_085, "0.0.0.0"), "listening");
