@@ -14,7 +14,7 @@ import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
 import type { RouterLink } from "./router-link.ts";
 import type { KnownNetworks } from "./task-report.ts";
 
-const REPLY_TIMEOUT_MS = 5_000;
+export const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 5 s that the manager can wait for the other nodes. */
 const ATTACH_MS_MAX = 10_000;
 /** Longer than the 22 s that the manager can wait for the other nodes. */

@@ -25,13 +25,12 @@ import {
 } from "../proto/model/objects.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
-import { type NetworkLink, followNetworks } from "./session-networks.ts";
+import { type NetworkLink, REPLY_TIMEOUT_MS, followNetworks } from "./session-networks.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
 import { taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
 
-const REPLY_TIMEOUT_MS = 5_000;
 const DESCRIBE_EVERY_MS = 20_000;
 /** A disk can fill up in seconds, and the scheduler must know before it assigns more tasks. */
 const DISK_EVERY_MS = 1_000;

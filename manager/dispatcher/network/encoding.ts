@@ -1,5 +1,6 @@
 // Encodes each network table entry once, however many nodes receive it.
 
+import { cached } from "../../../proto/base/cached.ts";
 import {
   type NetworkTableChange,
   NetworkTableChange_Action,
@@ -12,12 +13,7 @@ const updates = new WeakMap<Entry, Uint8Array>();
 
 /** Returns the entry's update as one field of a table message. */
 export function encodedUpdate(item: Entry): Uint8Array {
-  let bytes = updates.get(item);
-  if (bytes === undefined) {
-    bytes = encodeChange({ action: NetworkTableChange_Action.UPDATE, item });
-    updates.set(item, bytes);
-  }
-  return bytes;
+  return cached(updates, item, () => encodeChange({ action: NetworkTableChange_Action.UPDATE, item }));
 }
 
 /** For servers. Concatenated protobuf messages decode as one, so agents see no difference. */
