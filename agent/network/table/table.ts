@@ -12,6 +12,7 @@ import {
   type ServiceEntry,
 } from "../../../proto/gen/networks.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry } from "../../../proto/gen/routes.ts";
+import { entryId } from "../../../proto/model/network/entry-id.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
 
 type Item = NonNullable<NetworkTableChange["item"]>;
@@ -120,7 +121,7 @@ export class NetworkTableCopy implements NetworkTable {
 
   #apply({ action, item }: NetworkTableChange, changed: ChangedIds): void {
     if (item === undefined) return;
-    const id = item.$case === "endpoint" ? item.value.taskId : item.value.id;
+    const id = entryId(item);
     if (isNetworkKind(item.$case)) changed[TABLES[item.$case]].add(id);
     const rows = this.#rows[item.$case] as Map<string, Item["value"]>;
     if (action === NetworkTableChange_Action.REMOVE) rows.delete(id);

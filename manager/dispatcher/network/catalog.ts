@@ -7,6 +7,7 @@ import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { isEncrypted, knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { entryId } from "../../../proto/model/network/entry-id.ts";
 import { changesHttpEndpoints, httpEndpoint } from "../../routing/entries.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -36,9 +37,14 @@ export interface TableInvalidation {
   readonly nodeIds: ReadonlySet<string> | "all";
 }
 
+interface EntryName {
+  readonly kind: EntryKind;
+  readonly id: string;
+}
+
 interface Members {
-  readonly taskIds: Set<string>;
-  readonly serviceIds: Set<string>;
+  readonly endpoints: Set<EntryKey>;
+  readonly services: Set<EntryKey>;
   /** Task counts by node id. */
   readonly nodes: Map<string, number>;
 }
@@ -46,6 +52,8 @@ interface Members {
 export class NetworkCatalog {
   readonly #view: () => ReadTx;
   readonly #members = new Map<string, Members>();
+  /** Keys are stored, because building and hashing them for each node would be most of the cost of its first table. */
+  readonly #nodeKeys: Set<EntryKey>;
   readonly #ingress = new Set<string>();
   /** The node and networks under which each endpoint is indexed. */
   readonly #placed = new Map<string, EndpointLocation>();
@@ -67,6 +75,7 @@ export class NetworkCatalog {
   constructor(view: () => ReadTx) {
     this.#view = view;
     const { attachments, networks, nodes, services, tasks } = view();
+    this.#nodeKeys = new Set(nodes.all().map(({ id }): EntryKey => `node/${id}`));
     this.#path = pathMtu(nodes.all());
     this.#tunnels = tunnelEntries(view(), this.#path.tunnel);
     for (const { description, id } of nodes.all()) if (!knowsEncryption(description)) this.#olderNodes.add(id);
@@ -98,6 +107,8 @@ export class NetworkCatalog {
       case "node":
         if (gone || knowsEncryption(object.description)) this.#olderNodes.delete(object.id);
         else this.#olderNodes.add(object.id);
+        if (gone) this.#nodeKeys.delete(`node/${object.id}`);
+        else this.#nodeKeys.add(`node/${object.id}`);
         return this.#observeNode(object.id);
       case "service":
         return [
@@ -150,11 +161,7 @@ export class NetworkCatalog {
 
   /** Returns the keys of all entries that the node needs. */
   keysFor(nodeId: string): readonly EntryKey[] {
-    const keys = new Set<EntryKey>(
-      this.#view()
-        .nodes.all()
-        .map(({ id }): EntryKey => `node/${id}`),
-    );
+    const keys = new Set(this.#nodeKeys);
     for (const serviceId of this.#published) keys.add(`service/${serviceId}`);
     for (const id of this.#ingress) for (const key of this.#keysOf(id)) keys.add(key);
     for (const [id, { nodes }] of this.#members)
@@ -164,8 +171,8 @@ export class NetworkCatalog {
 
   /** Returns the entry, or undefined if the node does not need it. Returns the same object until the entry changes. */
   entryFor(nodeId: string, key: EntryKey): Entry | undefined {
-    if (!this.#concerns(nodeId, key)) return undefined;
     const cached = this.#entries.get(key);
+    if (!this.#concerns(nodeId, cached === undefined ? parseEntryKey(key) : nameOf(cached))) return undefined;
     if (cached !== undefined) return cached;
     const entry = this.#make(key);
     if (entry !== undefined) this.#entries.set(key, entry);
@@ -180,8 +187,7 @@ export class NetworkCatalog {
     return this.#nodesOn(networkIds);
   }
 
-  #concerns(nodeId: string, key: EntryKey): boolean {
-    const { kind, id } = parseEntryKey(key);
+  #concerns(nodeId: string, { kind, id }: EntryName): boolean {
     const knows = (networkId: string): boolean =>
       (this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true) &&
       !this.#isWithheld(nodeId, networkId);
@@ -341,9 +347,9 @@ export class NetworkCatalog {
       before !== undefined && before.nodeId === location?.nodeId && networkIds.join() === before.networkIds.join();
     if (stays) return turned;
     for (const networkId of before?.networkIds ?? []) {
-      const { nodes, taskIds } = this.#membersOf(networkId);
+      const { endpoints, nodes } = this.#membersOf(networkId);
       const nodeId = before?.nodeId ?? "";
-      taskIds.delete(taskId);
+      endpoints.delete(`endpoint/${taskId}`);
       const count = (nodes.get(nodeId) ?? 0) - 1;
       if (count > 0) nodes.set(nodeId, count);
       else {
@@ -360,8 +366,8 @@ export class NetworkCatalog {
     const { nodeId } = location;
     this.#placed.set(taskId, { nodeId, networkIds });
     for (const networkId of networkIds) {
-      const { nodes, taskIds } = this.#membersOf(networkId);
-      taskIds.add(taskId);
+      const { endpoints, nodes } = this.#membersOf(networkId);
+      endpoints.add(`endpoint/${taskId}`);
       const count = nodes.get(nodeId) ?? 0;
       nodes.set(nodeId, count + 1);
       if (count === 0) turned.push({ nodeId, networkId });
@@ -371,14 +377,14 @@ export class NetworkCatalog {
 
   #placeService(serviceId: string, service: NormalizedService | undefined): void {
     for (const networkId of this.#attached.get(serviceId) ?? [])
-      this.#membersOf(networkId).serviceIds.delete(serviceId);
+      this.#membersOf(networkId).services.delete(`service/${serviceId}`);
     this.#attached.delete(serviceId);
     this.#published.delete(serviceId);
     if (service === undefined) return;
     if (isPublished(service)) this.#published.add(serviceId);
     const networkIds = networksOf(service, this.#view().tasks.byService(serviceId));
     this.#attached.set(serviceId, networkIds);
-    for (const networkId of networkIds) this.#membersOf(networkId).serviceIds.add(serviceId);
+    for (const networkId of networkIds) this.#membersOf(networkId).services.add(`service/${serviceId}`);
   }
 
   /** Returns the networks whose nodes need the service's entry. */
@@ -389,18 +395,14 @@ export class NetworkCatalog {
   #membersOf(networkId: string): Members {
     const known = this.#members.get(networkId);
     if (known !== undefined) return known;
-    const fresh = { taskIds: new Set<string>(), serviceIds: new Set<string>(), nodes: new Map<string, number>() };
+    const fresh: Members = { endpoints: new Set(), services: new Set(), nodes: new Map() };
     this.#members.set(networkId, fresh);
     return fresh;
   }
 
   #keysOf(networkId: string): EntryKey[] {
-    const { serviceIds, taskIds } = this.#membersOf(networkId);
-    return [
-      `network/${networkId}`,
-      ...[...serviceIds].map((id): EntryKey => `service/${id}`),
-      ...[...taskIds].map((id): EntryKey => `endpoint/${id}`),
-    ];
+    const { endpoints, services } = this.#membersOf(networkId);
+    return [`network/${networkId}`, ...services, ...endpoints];
   }
 
   #touch(keys: readonly EntryKey[], networkIds: readonly string[]): TableInvalidation[] {
@@ -433,7 +435,11 @@ function affectsTunnels({ kind, object }: StoreEvent): boolean {
   return kind === "node" || kind === "network" || kind === "cluster";
 }
 
-export function parseEntryKey(key: EntryKey): { readonly kind: EntryKind; readonly id: string } {
+function nameOf(entry: Entry): EntryName {
+  return { kind: entry.$case, id: entryId(entry) };
+}
+
+export function parseEntryKey(key: EntryKey): EntryName {
   const slash = key.indexOf("/");
   return { kind: key.slice(0, slash) as EntryKind, id: key.slice(slash + 1) };
 }

@@ -6,6 +6,7 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
 import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { drainLimitMs } from "../../../proto/model/routes/drain.ts";
@@ -38,7 +39,7 @@ const HANDOVER_MS_MAX = 20_000;
 /** How long stops still wait for a node whose stream ended. Its kernel keeps routing while it reconnects. */
 const RECONNECT_MS = 3_000;
 
-/** Limit on task ids in one log line. */
+/** Limit on ids in one log line. */
 const NAMED_MAX = 5;
 
 export interface NetworkFeedOptions {
@@ -72,7 +73,7 @@ export class NetworkFeed {
   /** By node id. */
   readonly #subscribers = new Map<string, Subscriber>();
   /** Callers waiting for acknowledgements. */
-  readonly #waiters = new NodeWaiters();
+  readonly #waiters: NodeWaiters;
   /** The table of a node without tasks, which the subscriptions share. */
   readonly #common = new Map<EntryKey, Entry>();
   readonly #queue: SendQueue;
@@ -86,6 +87,7 @@ export class NetworkFeed {
       () => options.store.view(),
       () => this.#invalidate(this.#routing.observe([])),
     );
+    this.#waiters = new NodeWaiters(options.clock);
     this.#queue = new SendQueue(options.clock);
     this.#updateCommon(this.#kept.keysFor(""));
     this.routers = new RouterWatch({
@@ -135,9 +137,7 @@ export class NetworkFeed {
         }
         await window.turn(signal);
         if (subscription.unacknowledged >= UNACKNOWLEDGED_MAX)
-          await this.#waiters
-            .wait(nodeId, signal)
-            .finally(this.#options.clock.after(ACKNOWLEDGE_MS_MAX, () => this.#waiters.wake(nodeId)));
+          await this.#waiters.wait(nodeId, signal, ACKNOWLEDGE_MS_MAX);
         await this.#queue.turn(signal);
         const message = subscriber.subscription.next();
         // For marked entries that did not change, the node has nothing to acknowledge.
@@ -207,8 +207,8 @@ export class NetworkFeed {
     ]);
     if (late.length === 0) return;
     this.#options.logger.warn("timed out waiting for nodes to start routing to a task", {
-      tasks: taskIds.slice(0, NAMED_MAX).join(","),
-      nodes: late.join(","),
+      tasks: shortList(taskIds, NAMED_MAX),
+      nodes: shortList(late, NAMED_MAX),
     });
   }
 
@@ -249,7 +249,7 @@ export class NetworkFeed {
     if (late.length > 0)
       this.#options.logger.warn("timed out waiting for routers to finish a task's requests", {
         task: taskId,
-        nodes: late.join(","),
+        nodes: shortList(late, NAMED_MAX),
       });
     return late;
   }
@@ -267,7 +267,7 @@ export class NetworkFeed {
     if (late.length > 0)
       this.#options.logger.warn("timed out waiting for nodes to stop routing to a task", {
         task: taskId,
-        nodes: late.join(","),
+        nodes: shortList(late, NAMED_MAX),
       });
     return late;
   }
@@ -313,15 +313,19 @@ export class NetworkFeed {
   }
 
   #invalidate(concerns: readonly TableInvalidation[]): void {
-    for (const { keys, nodeIds } of concerns) {
-      const ids = nodeIds === "all" ? this.#subscribers.keys() : nodeIds;
-      for (const nodeId of ids) {
+    const common = [...new Set(concerns.flatMap(({ keys, nodeIds }) => (nodeIds === "all" ? keys : [])))];
+    if (common.length > 0)
+      for (const { changed, subscription } of this.#subscribers.values()) {
+        subscription.markCommon(common);
+        changed.raise();
+      }
+    this.#updateCommon(common);
+    for (const { keys, nodeIds } of concerns)
+      for (const nodeId of nodeIds === "all" ? [] : nodeIds) {
         const subscriber = this.#subscribers.get(nodeId);
         subscriber?.subscription.mark(keys);
         subscriber?.changed.raise();
       }
-      if (nodeIds === "all") this.#updateCommon(keys);
-    }
   }
 
   /** Invariant: every subscription has marked these keys. */

@@ -1,20 +1,28 @@
 // Lets callers wait for a response from one node. A wait for many nodes takes them one at a time, because checking all of them
 // after each acknowledgement would cost the square of their number.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 
 export class NodeWaiters {
   /** By node id. Invariant: no set is empty. */
   readonly #waiting = new Map<string, Set<Notifier>>();
+  readonly #clock: Clock;
 
-  /** Resolves at the next `wake` for the node. Rejects with the signal's reason. */
-  async wait(nodeId: string, signal: AbortSignal): Promise<void> {
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Resolves at the next `wake` for the node, or after `maxMs`. Rejects with the signal's reason. */
+  async wait(nodeId: string, signal: AbortSignal, maxMs?: number): Promise<void> {
     const notice = new Notifier();
     const notices = this.#waiting.get(nodeId) ?? new Set();
     this.#waiting.set(nodeId, notices.add(notice));
+    const cancel = maxMs === undefined ? undefined : this.#clock.after(maxMs, () => notice.raise());
     try {
       await notice.wait(signal);
     } finally {
+      cancel?.();
       notices.delete(notice);
       if (notices.size === 0) this.#waiting.delete(nodeId);
     }

@@ -47,10 +47,11 @@ export class RouterWatch {
   readonly #reported = new Map<string, Reported>();
   /** When a wait first found the router behind, by node id. Any progress clears it. */
   readonly #behindSinceMs = new Map<string, number>();
-  readonly #waiters = new NodeWaiters();
+  readonly #waiters: NodeWaiters;
 
   constructor(options: RouterWatchOptions) {
     this.#options = options;
+    this.#waiters = new NodeWaiters(options.clock);
   }
 
   /** Returns false if the node is not a router, as when it has just stopped being one. */
@@ -159,7 +160,7 @@ export class RouterWatch {
       if (late.every((node) => leftMs(node) <= 0)) return late.map(({ id }) => id);
       for (const { id } of late)
         for (let waitMs; (waitMs = leftMs(view().nodes.get(id))) > 0;)
-          await this.#waiters.wait(id, signal).finally(clock.after(Math.ceil(waitMs), () => this.wake(id)));
+          await this.#waiters.wait(id, signal, Math.ceil(waitMs));
     }
   }
 

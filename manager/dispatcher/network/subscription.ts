@@ -17,7 +17,7 @@ const BYTES_MAX = 1_048_576;
 export type EntrySource = Pick<NetworkCatalog, "entryFor" | "keysFor">;
 
 export interface SubscriptionOptions {
-  /** The entries that most nodes have. Call `mark` before changing one. */
+  /** The entries that most nodes have. Call `markCommon` before changing one. */
   readonly common?: ReadonlyMap<EntryKey, Entry>;
   /** The node's last subscription, whose routes stay in its kernel until it applies the initial table. */
   readonly previous?: NetworkSubscription | undefined;
@@ -28,8 +28,8 @@ export class NetworkSubscription {
   readonly #catalog: EntrySource;
   readonly #sent: SentEntries;
   /** The sequence number that carried each entry after the initial table, oldest first, until `forgetThrough`. */
-  readonly #carried = new Map<EntryKey, number>();
-  readonly #dirty: Set<EntryKey>;
+  #carried = new Map<EntryKey, number>();
+  #dirty: Set<EntryKey>;
   /** Tasks that the node may still route to, each with the sequence number that withdraws it. */
   readonly #leaving = new Map<string, number>();
   #sequence = 0;
@@ -68,26 +68,32 @@ export class NetworkSubscription {
   }
 
   mark(keys: readonly EntryKey[]): void {
-    for (const key of keys) {
-      this.#sent.retain(key);
-      this.#dirty.add(key);
-    }
+    for (const key of keys) this.#dirty.add(key);
+  }
+
+  markCommon(keys: readonly EntryKey[]): void {
+    for (const key of keys) this.#sent.retain(key);
+    this.mark(keys);
   }
 
   /** Returns the next message, or undefined if the agent is up to date. */
   next(): NetworkTableMessage | undefined {
     const changes: NetworkTableChange[] = [];
     let size = 0;
+    let visited = 0;
     for (const key of this.#dirty) {
       if (changes.length >= CHANGES_MAX || size >= BYTES_MAX) break;
-      this.#dirty.delete(key);
+      visited += 1;
       const change = this.#change(key);
       if (change === undefined) continue;
-      const entry = this.#sent.get(key);
+      const entry = change.action === NetworkTableChange_Action.UPDATE ? change.item : undefined;
       size += entry === undefined ? key.length : encodedUpdate(entry).byteLength;
       if (isTopology(key)) this.#topologySequence = this.#sequence + 1;
       changes.push(change);
     }
+    // Emptying a long-lived set would reallocate it in the old generation each time that it halves.
+    if (visited === this.#dirty.size) this.#dirty = new Set();
+    else for (const key of this.#dirty.values().take(visited)) this.#dirty.delete(key);
     const complete = this.#sequence === 0;
     const more = this.#first && this.#dirty.size > 0;
     if (changes.length === 0 && !this.#first) return undefined;
@@ -104,6 +110,7 @@ export class NetworkSubscription {
 
   /** Call this once the node and its router, if any, have both applied the message. */
   forgetThrough(sequence: number): void {
+    if (Math.min(sequence, this.#acknowledged) >= this.#sequence) this.#carried = new Map();
     for (const [key, carried] of this.#carried) {
       if (carried > Math.min(sequence, this.#acknowledged)) return;
       this.#carried.delete(key);

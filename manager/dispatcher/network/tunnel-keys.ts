@@ -9,7 +9,9 @@ import type { ReadTx } from "../../store/tx.ts";
 /** Returns the node that already has one of the reported keys as its current or next key. */
 export function keyOwner(view: ReadTx, nodeId: string, keys: readonly string[]): NormalizedNode | undefined {
   const reported = keys.filter((key) => key !== "");
-  if (reported.length === 0) return undefined;
+  // A node that reconnects has its keys already, so no other node has them.
+  const stored = keysOf(view.nodes.get(nodeId)?.description.tunnel);
+  if (reported.every((key) => stored.includes(key))) return undefined;
   return view.nodes
     .all()
     .find(({ description: { tunnel }, id }) => id !== nodeId && keysOf(tunnel).some((key) => reported.includes(key)));
