@@ -20,7 +20,13 @@ export function levelStamp(needsLevel: number): Uint8Array {
 
 export function encodeStored(changes: StoreChanges): Uint8Array {
   const bytes = StoreChanges.encode(changes).finish();
-  return changes.needsLevel <= 1 ? bytes : Buffer.concat([levelStamp(changes.needsLevel), bytes]);
+  if (changes.needsLevel <= 1) return bytes;
+  const stamp = levelStamp(changes.needsLevel);
+  // Buffer.concat would return part of a shared 64 KiB pool, all of which the log would then keep in memory.
+  const stamped = Buffer.alloc(stamp.length + bytes.length);
+  stamped.set(stamp);
+  stamped.set(bytes, stamp.length);
+  return stamped;
 }
 
 /** Throws FailedPrecondition if the data needs a newer release. */
