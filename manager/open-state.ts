@@ -4,6 +4,7 @@ import { HistoryStore } from "./history/history-store.ts";
 import { FormatLevelGate } from "./leader/format-levels.ts";
 import { storageOptions } from "./membership/member-storage.ts";
 import type { Member } from "./replication/membership.ts";
+import { leaderTimeoutFactor } from "./replication/ticker.ts";
 import { ReplicatedLog } from "./replication/replicated-log.ts";
 import type { RaftStorage } from "./replication/storage/raft-storage.ts";
 import { checkPeer } from "./rpc/authorization.ts";
@@ -62,6 +63,7 @@ export async function openState<T>(
           return raft.transport;
         },
         seeds: contacts,
+        timeoutFactor: () => leaderTimeoutFactor(store.view().nodes.count()),
       },
       signal,
     );

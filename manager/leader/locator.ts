@@ -10,6 +10,7 @@ import type { LeaderServices } from "./services.ts";
 import { diskFullError, noLeaderError } from "../rpc/no-leader.ts";
 import { hasQuorum } from "../replication/membership-view.ts";
 import type { Member } from "../replication/membership.ts";
+import { leaderTimeoutFactor } from "../replication/ticker.ts";
 import type { Store } from "../store/store.ts";
 
 export type LeaderLocation =
@@ -19,7 +20,7 @@ export type LeaderLocation =
 
 export type KnownLeader = Exclude<LeaderLocation, { readonly kind: "nowhere" }>;
 
-/** How long a call waits for a leader. An election takes one to two seconds after the last heartbeat. */
+/** How long a call waits for a leader in a small cluster, whose elections take one to two seconds. */
 const LEADER_WAIT_MS = 3_000;
 /** After this long without a leader or a majority, calls fail immediately, because waiting will not help. */
 const LOST_MS = 10_000;
@@ -65,6 +66,10 @@ export class LeaderLocator {
     if (this.#leaderlessSinceMs === undefined || clock.monotonicMs() - this.#leaderlessSinceMs < LOST_MS) return false;
     const voters = log.members().filter((member) => !member.isLearner);
     return voters.length > 0 && !hasQuorum(voters);
+  }
+
+  get waitMs(): number {
+    return LEADER_WAIT_MS * leaderTimeoutFactor(this.#options.store.view().nodes.count());
   }
 
   /** Creates the retry budget for one call. It starts to run at the first failure. */
@@ -169,7 +174,7 @@ export class LeaderWait {
 
   #leftMs(): number {
     if (this.#leadership.isLost) return 0;
-    this.#untilMs ??= this.#clock.monotonicMs() + LEADER_WAIT_MS;
+    this.#untilMs ??= this.#clock.monotonicMs() + this.#leadership.waitMs;
     return this.#untilMs - this.#clock.monotonicMs();
   }
 }

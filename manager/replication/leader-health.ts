@@ -24,6 +24,8 @@ const BACKOFF_RESET_MS = 300_000;
 export interface LeaderHealth {
   /** The largest event loop delay since the last tick. */
   readonly loopDelayMs: number;
+  /** Multiplies all time limits, because a busy event loop also delays writes. Defaults to 1. */
+  readonly timeoutFactor?: number | undefined;
   /** When the current write started. */
   readonly appendSinceMs: number | undefined;
   /** The reason, if the disk is full. */
@@ -53,7 +55,7 @@ export class LeaderHealthCheck {
    * healthy.
    */
   check(health: LeaderHealth): string | undefined {
-    this.#slowTicks = health.loopDelayMs > LOOP_DELAY_MAX_MS ? this.#slowTicks + 1 : 0;
+    this.#slowTicks = health.loopDelayMs > LOOP_DELAY_MAX_MS * (health.timeoutFactor ?? 1) ? this.#slowTicks + 1 : 0;
     return this.#reason(health);
   }
 
@@ -70,10 +72,10 @@ export class LeaderHealthCheck {
   #reason(health: LeaderHealth): string | undefined {
     if (health.full !== undefined) return `its disk is full: ${health.full}`;
     if (this.#slowTicks >= LOOP_DELAY_TICKS) return `its event loop is delayed by ${Math.round(health.loopDelayMs)} ms`;
-    const { appendSinceMs } = health;
-    if (appendSinceMs !== undefined && this.#clock.monotonicMs() - appendSinceMs > APPEND_MAX_MS)
-      return `a write to its disk takes more than ${APPEND_MAX_MS} ms`;
-    if (this.#appends >= APPENDS_LEAST && this.#appendMeanMs > APPEND_MEAN_MAX_MS)
+    const { appendSinceMs, timeoutFactor = 1 } = health;
+    if (appendSinceMs !== undefined && this.#clock.monotonicMs() - appendSinceMs > APPEND_MAX_MS * timeoutFactor)
+      return `a write to its disk takes more than ${APPEND_MAX_MS * timeoutFactor} ms`;
+    if (this.#appends >= APPENDS_LEAST && this.#appendMeanMs > APPEND_MEAN_MAX_MS * timeoutFactor)
       return `writes to its disk take ${Math.round(this.#appendMeanMs)} ms`;
     return undefined;
   }

@@ -10,6 +10,7 @@ import {
   type Entry,
   type Index,
   type Message,
+  NONE,
   type RaftId,
   RawNode,
   type ReadState,
@@ -76,6 +77,7 @@ export class ReplicatedLogLoop {
   #failure: { readonly error: unknown } | undefined;
   #closing: Promise<void> | undefined;
   #isTurnDue = false;
+  #ticks = 0;
   #membership: Membership;
   #applied: { readonly index: Index; readonly term: Term };
   #wasNotifiedOfRemoval = false;
@@ -271,7 +273,11 @@ export class ReplicatedLogLoop {
   }
 
   #tick(lateMs: number): void {
-    if (!this.#wasNotifiedOfRemoval) this.node.tick();
+    const { leader, role } = this.node.basicStatus();
+    // Heartbeats and the election itself keep their pace.
+    const factor = role === "follower" && leader !== NONE ? (this.#options.timeoutFactor?.() ?? 1) : 1;
+    this.#ticks += 1;
+    if (!this.#wasNotifiedOfRemoval && this.#ticks % factor === 0) this.node.tick();
     this.#append.flush();
     this.#hooks.onTick(lateMs);
   }

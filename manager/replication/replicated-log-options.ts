@@ -30,6 +30,8 @@ export interface ReplicatedLogOptions {
   readonly seeds?: readonly Member[];
   /** Returns the largest event loop delay since the last call. Defaults to how late the ticks are. */
   readonly loopDelayMs?: () => number;
+  /** Returns the `leaderTimeoutFactor`. Defaults to 1. */
+  readonly timeoutFactor?: () => number;
   /** Receives the core's trace events. */
   readonly trace?: (event: TraceEvent) => void;
 }

@@ -275,7 +275,8 @@ export class ReplicatedLog implements Proposer {
   /** Transfers leadership if this leader is too slow. */
   #judgeHealth(loopDelayMs: number): void {
     const { appendSinceMs, node } = this.#loop;
-    const reason = this.#handOver.check({ loopDelayMs, appendSinceMs, full: this.#diskFull });
+    const timeoutFactor = this.#options.timeoutFactor?.();
+    const reason = this.#handOver.check({ loopDelayMs, timeoutFactor, appendSinceMs, full: this.#diskFull });
     if (reason === undefined) return;
     const status = node.status();
     const successor = this.#leads(status) ? successorOf(this.#groupState(status)) : undefined;

@@ -8,6 +8,17 @@ export const HEARTBEAT_TICKS = 1;
 export const ELECTION_TICKS = 10;
 export const ELECTION_MS: number = ELECTION_TICKS * TICK_MS;
 
+const NODES_PER_FACTOR = 250;
+const FACTOR_MAX = 5;
+
+/**
+ * How many times longer than usual a silent leader is tolerated. In a large cluster its garbage collections take longer,
+ * and an election costs more than a stall, because every node must reconnect.
+ */
+export function leaderTimeoutFactor(nodeCount: number): number {
+  return Math.min(FACTOR_MAX, 1 + Math.floor(nodeCount / NODES_PER_FACTOR));
+}
+
 /** After a wake-up this late, pending socket input is processed before the tick. */
 const LATE_MS = TICK_MS / 2;
 

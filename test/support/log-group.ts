@@ -39,6 +39,7 @@ export interface LogGroupOptions {
   readonly logger?: Logger;
   /** The features that the stores treat as new. */
   readonly features?: readonly Feature[];
+  readonly timeoutFactor?: number;
 }
 
 export type WriteOutcome = "committed" | "dropped" | "ambiguous";
@@ -53,10 +54,12 @@ export class LogGroup {
   readonly #logger: Logger;
   readonly never: AbortSignal = new AbortController().signal;
   readonly #features: FeatureFinder;
+  readonly #timeoutFactor: number;
   #starts = 0;
   #writes = 0;
 
   constructor(options: LogGroupOptions) {
+    this.#timeoutFactor = options.timeoutFactor ?? 1;
     this.#seed = options.seed;
     this.#features = new FeatureFinder(options.features ?? []);
     this.#logger = options.logger ?? silentLogger;
@@ -150,6 +153,7 @@ export class LogGroup {
         target: store,
         snapshot: () => store.save(),
         snapshotEvery: SNAPSHOT_EVERY,
+        timeoutFactor: () => this.#timeoutFactor,
         transport: (receiver) => this.network.join(self, readable(receiver, program), program),
         seeds,
         trace: (event) => trace.push(event),

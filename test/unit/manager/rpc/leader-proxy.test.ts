@@ -18,7 +18,7 @@ import { NodeCaService } from "../../../../proto/gen/ca.ts";
 import type { RaftFrame } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
+import { addNode, memoryStore, webSpec } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 
@@ -185,4 +185,17 @@ test("names unreachable managers, and distinguishes a pending election from a lo
   const electing = noLeaderError([view("m1", true), view("m2", true), view("m3", false)], name);
   assert.match(electing.message, /2 of 3 managers are reachable \(m1 and m2; m3 is not\).*about to be elected/);
   assert.match(noLeaderError([], name).message, /^this manager is still joining and has no cluster state yet/);
+});
+
+test("among 1,000 nodes, a call outlasts an election of 12 seconds", async () => {
+  const clock = new ManualClock();
+  const store = memoryStore(clock);
+  for (let index = 0; index < 1_000; index += 1) await addNode(store, `n${index}`);
+  const status: { leader?: object } = {};
+  const log = { self: { raftId: 2 }, subscribe: () => () => undefined, members: () => [], status: () => status };
+  const found = new LeaderLocator({ log: log as unknown as GroupLog, store, clock }).leaderWait().find(never);
+  await clock.advance(12_000);
+  status.leader = { raftId: 1 };
+  await clock.advance(3_000);
+  assert.equal((await found).kind, "there");
 });
