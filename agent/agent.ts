@@ -4,7 +4,6 @@
 import { join } from "node:path";
 import { AssertionError } from "../proto/base/assert.ts";
 import { abortable, childSignal, withDeadline } from "../proto/base/abort.ts";
-import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
@@ -18,7 +17,6 @@ import type { NetworksService } from "../proto/gen/networks.ts";
 import type { RoutersService } from "../proto/gen/routes.ts";
 import type { RedisSetting } from "../proto/gen/redis.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
-import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type NormalizedNode, type NormalizedTask, normalizeNode } from "../proto/model/objects.ts";
 import { isTerminal } from "../proto/model/task/state.ts";
 import type { Client } from "../proto/rpc/methods.ts";
@@ -36,20 +34,14 @@ import {
   type VolumeJobFollower,
   runSession,
 } from "./session.ts";
-import type { NetworkFollower } from "./session-networks.ts";
+import { type NetworkFollower, REPLY_TIMEOUT_MS } from "./session-networks.ts";
+import { type FailedAttempt, SessionRetries } from "./session-retries.ts";
 import type { RouterLink } from "./router-link.ts";
 import { Streams } from "./streams.ts";
 import { type ServeApi, type ServeStats, type ServeProbe, TaskSupervisor, type TaskCounts } from "./task-supervisor.ts";
 
-/** Session retry delays, the same as SwarmKit's. */
-const BACKOFF_FIRST_MS = 100;
-const BACKOFF_MAX_MS = 8_000;
-/** A session that lasted this long resets the backoff. */
-const GOOD_SESSION_MS = 10_000;
 /** Consecutive redirects to follow before backing off. */
 const REDIRECTS_MAX = 3;
-/** Caps the retry delay, in heartbeat periods, because the managers' timeout for a node scales with that period. */
-const MAX_DELAY_HEARTBEATS = 1.5;
 
 /** How long a node that leaves or shuts down waits for other nodes to confirm that they no longer route to it. */
 const DRAIN_TIMEOUT_MS = 10_000;
@@ -116,6 +108,7 @@ export type Connection =
 export class Agent {
   readonly #options: AgentOptions;
   readonly #managers: ManagerAddresses;
+  readonly #retries: SessionRetries;
   readonly #reporter: StatusReporter;
   readonly #worker: TaskSupervisor;
   readonly #shutdown: ShutdownNotice;
@@ -128,13 +121,18 @@ export class Agent {
   #redial = new AbortController();
   /** host:port of the manager to dial next. */
   #next: string | undefined;
-  /** The heartbeat period that a manager last requested. */
-  #heartbeatMs: number = DEFAULTS.heartbeatPeriodMs;
+  /** The monotonic time at which the node registered on the current connection. */
+  #connectedAtMs = 0;
 
   constructor(options: AgentOptions) {
     this.#options = options;
     const { clock, executor, logger, networks, random } = options;
     this.#managers = new ManagerAddresses({ path: join(options.dir, "managers.json"), random, logger });
+    this.#retries = new SessionRetries({
+      random,
+      nodeCount: () => networks?.table?.nodes.size ?? 0,
+      managerCount: () => this.managers.length,
+    });
     this.#reporter = new StatusReporter({ clock });
     this.#shutdown = new ShutdownNotice({ clock, logger });
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
@@ -283,21 +281,20 @@ export class Agent {
   }
 
   async #connect(signal: AbortSignal): Promise<void> {
-    const { clock, logger, random } = this.#options;
-    const backoff = new Backoff({ firstMs: BACKOFF_FIRST_MS, maxMs: BACKOFF_MAX_MS, random });
+    const { clock, logger } = this.#options;
     const child = childSignal(signal);
     this.#leaving.signal.addEventListener("abort", () => child.abort(), { once: true });
     if (this.#leaving.signal.aborted) child.abort();
     const stopped = (): boolean => child.signal.aborted;
     let redirects = 0;
-    let failures = 0;
     while (!stopped()) {
-      const startedMs = clock.monotonicMs();
+      let attempt: FailedAttempt = { cause: "redirect loop", sessionMs: undefined };
       const address = this.#next ?? this.#managers.pick();
       this.#next = undefined;
       try {
         if (address === undefined) throw new Error("no manager address is known");
-        const redirect = await this.#runSessions(address, child.signal);
+        const timeoutMs = this.#retries.registerTimeoutMs({ isRedirected: redirects > 0 });
+        const redirect = await this.#runSessions(address, timeoutMs, child.signal);
         await this.#managers.replace(redirect.managers);
         this.#next = redirect.leaderAddr;
         redirects += 1;
@@ -305,21 +302,16 @@ export class Agent {
       } catch (error) {
         if (error instanceof AssertionError) throw error;
         if (stopped()) break;
+        attempt = {
+          cause: isSwarmError(error, "DeadlineExceeded") ? "timeout" : "error",
+          sessionMs: this.#connection.kind === "connected" ? clock.monotonicMs() - this.#connectedAtMs : undefined,
+        };
         this.#connection = { kind: "connecting", error: errorText(error) };
         if (address !== undefined) this.#managers.failed(address);
         logger.warn("manager session failed", { manager: address ?? "", error: errorText(error) });
       }
-      const goesInCircles = redirects > REDIRECTS_MAX;
       redirects = 0;
-      failures += 1;
-      if (clock.monotonicMs() - startedMs >= GOOD_SESSION_MS) {
-        backoff.reset();
-        failures = 0;
-      }
-      // Try every manager before increasing the delay.
-      const roundIsOver = goesInCircles || failures % Math.max(1, this.#managers.addresses.length) === 0;
-      const pauseMs = roundIsOver ? backoff.nextMs() : BACKOFF_FIRST_MS;
-      await this.#pause(Math.min(pauseMs, this.#heartbeatMs * MAX_DELAY_HEARTBEATS), child.signal);
+      await this.#pause(this.#retries.failed(attempt), child.signal);
     }
     child.release();
     this.#connection = { kind: "connecting", error: "" };
@@ -338,7 +330,7 @@ export class Agent {
   }
 
   /** Runs sessions over one connection until one fails or the manager redirects to the leader. */
-  async #runSessions(address: string, signal: AbortSignal): Promise<Redirect> {
+  async #runSessions(address: string, registerTimeoutMs: number, signal: AbortSignal): Promise<Redirect> {
     const { clock, executor, logger, networks: follower, router } = this.#options;
     const link = this.#options.dial(address);
     const routing = link.routers && router && { routing: { client: link.routers, router } };
@@ -359,6 +351,7 @@ export class Agent {
           {
             client: link.client,
             sessionId,
+            registerTimeoutMs: sessionId === "" ? registerTimeoutMs : REPLY_TIMEOUT_MS,
             describe: async () => ({ ...(await executor.describe()), rejoinHash: this.#options.rejoinHash }),
             isDiskNearlyFull: executor.isDiskNearlyFull,
             worker: this.#worker,
@@ -373,7 +366,7 @@ export class Agent {
             allowJsonLogs: this.#options.allowJsonLogs,
             clock,
             onPace: (periodMs) => {
-              this.#heartbeatMs = periodMs;
+              this.#retries.heartbeatMs = periodMs;
             },
             onMessage: (message) => this.#onMessage(message, { address, streams }),
           },
@@ -401,6 +394,7 @@ export class Agent {
     if (this.#connection.kind !== "connected") {
       this.#options.logger.info("manager session established", { manager: from.address });
       this.#connection = { kind: "connected", manager: from.address };
+      this.#connectedAtMs = this.#options.clock.monotonicMs();
       this.#managers.worked(from.address);
     }
     if (message.node !== undefined) {

@@ -47,6 +47,7 @@ export interface SessionOptions {
   readonly client: Client<typeof DispatcherService>;
   /** The session to resume, or empty for a new one. */
   readonly sessionId: string;
+  readonly registerTimeoutMs: number;
   readonly describe: () => Promise<NodeDescription>;
   /** Cheap enough to poll often. If absent, disk pressure is noticed with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
@@ -123,7 +124,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     const request = { description, sessionId: options.sessionId, reportsTasks: true };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await withDeadline(
-      { clock: options.clock, ms: REPLY_TIMEOUT_MS, what: "registering with the manager", parent: signal },
+      { clock: options.clock, ms: options.registerTimeoutMs, what: "registering with the manager", parent: signal },
       (deadline) => abortable(messages.next(), deadline),
     );
     if (first.done === true) throw streamEnded("session");

@@ -44,6 +44,7 @@ import { Routers } from "./network/routers.ts";
 import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RateLimit } from "./rate-limit.ts";
+import { RegistrationQueue } from "./registration-queue.ts";
 import { checkAdmissible, checkDescription } from "./check-description.ts";
 import { checkUpdates, checkProgramPorts, checkTunnelError } from "./status-reports.ts";
 import { Session } from "./session.ts";
@@ -86,6 +87,7 @@ export class Dispatcher {
   readonly #life: NodeLiveness;
   readonly #census: RestoreReports;
   readonly #registrations: RateLimit;
+  readonly #arrivals: RegistrationQueue;
   readonly #paths: PathReports;
   /** By node id. Invariant: at most one session per node, and no ended sessions. */
   readonly #sessions = new Map<string, Session>();
@@ -95,6 +97,7 @@ export class Dispatcher {
   #managers: readonly string[] = [];
   /** Set while the dispatcher runs. */
   #networks: NetworkFeed | undefined;
+  #hasStopped = false;
 
   constructor(options: DispatcherOptions) {
     const { clock, store } = options;
@@ -105,6 +108,7 @@ export class Dispatcher {
     });
     this.#census = new RestoreReports({ store, writer: this.#writer });
     this.#registrations = new RateLimit({ clock, max: REGISTRATIONS_MAX, windowMs: REGISTRATIONS_WINDOW_MS });
+    this.#arrivals = new RegistrationQueue(clock);
     this.#paths = new PathReports(clock);
     this.#life = new NodeLiveness({
       ...options,
@@ -200,6 +204,7 @@ export class Dispatcher {
     } finally {
       unsubscribe();
       this.#networks = undefined;
+      this.#hasStopped = true;
       const stopping = new SwarmError("Unavailable", "the manager is stopping");
       for (const nodeId of this.#sessions.keys()) this.#end(nodeId, stopping);
     }
@@ -212,6 +217,9 @@ export class Dispatcher {
     const { nodeId } = nodeOf(caller);
     const description = checkDescription(request.description);
     const { logger, store, streams } = this.#options;
+    const isResumed = this.#sessions.get(nodeId)?.id === request.sessionId;
+    if (!isResumed) await this.#arrivals.turn(nodeId, signal);
+    if (this.#hasStopped) throw new SwarmError("Unavailable", "the manager is stopping");
     checkAdmissible(store.view(), description);
     const session = this.#register(nodeId, request.sessionId);
     const owner = keyOwner(store.view(), nodeId, keysOf(description.tunnel))?.id;
@@ -225,7 +233,7 @@ export class Dispatcher {
     const unsubscribe = description.shuttingDown ? store.subscribe(() => session.changed.raise()) : undefined;
     try {
       const addr = this.#addressOf(caller);
-      this.#life.arrived(nodeId, addr);
+      this.#life.arrived(nodeId, addr, { isResumed });
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
       await this.#writer.write([ready]);

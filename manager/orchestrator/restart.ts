@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { extraRegistrationMs } from "../../proto/model/registration.ts";
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
 import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -34,6 +35,8 @@ import { isInterrupted } from "./update/failure.ts";
  * holds data or a host port delays it until it exits.
  */
 const STOP_MARGIN_MS = 10_000;
+/** After an election in a large cluster, a healthy node hears of a stop only once it has reconnected. */
+const RECONNECT_ATTEMPTS = 4;
 const STOP_WAIT_MIN_MS = 60_000;
 
 interface Run {
@@ -187,7 +190,7 @@ function startsAt(tx: ReadTx, current: NormalizedTask, now: UnixMs): UnixMs {
     const waitMs = Math.max(STOP_WAIT_MIN_MS, drainMs + graceMs + STOP_MARGIN_MS);
     // A standby predates the request to stop its predecessor, which is that task's last update.
     const since = task.id === current.replaces ? task.meta.updatedAtMs : current.meta.createdAtMs;
-    return Math.min(since, now) + waitMs;
+    return Math.min(since, now) + waitMs + RECONNECT_ATTEMPTS * extraRegistrationMs(tx.nodes.count());
   });
   return Math.max(delayedUntil(current, now), ...stopped);
 }

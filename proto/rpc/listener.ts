@@ -13,6 +13,8 @@ const AUTHENTICATION_TIMEOUT_MS = 60_000;
 export const UNAUTHENTICATED_BYTES_MAX = 1_048_576;
 /** TLS reads a socket without JavaScript seeing the bytes, so their count is polled. */
 const BYTES_CHECK_MS = 100;
+/** All nodes connect to a new leader at once. This is the default limit of Linux; Node would ask for 511. */
+const BACKLOG = 4_096;
 
 interface PendingConnection {
   readonly socket: Socket;
@@ -40,7 +42,7 @@ export class Listener {
   ): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", reject);
-      this.#server.listen(at, () => {
+      this.#server.listen({ ...at, backlog: BACKLOG }, () => {
         this.#server.removeListener("error", reject);
         resolve();
       });

@@ -2,6 +2,7 @@
 // a host that is really gone, often the previous leader's, lose their connections.
 
 import type { Clock } from "../../../proto/base/clock.ts";
+import { extraRegistrationMs } from "../../../proto/model/registration.ts";
 import { type HostProbe, type NatHost, PROBE_MS } from "./host-watch.ts";
 
 /** Results in 100 probes per second. */
@@ -22,6 +23,8 @@ export interface AbsentHostsOptions {
   readonly probe: HostProbe;
   /** Whether the node is neither registered nor down. */
   readonly isAbsent: (nodeId: string) => boolean;
+  /** Whether many nodes are still registering, so that a healthy one may be waiting for its turn. */
+  readonly isBusy?: () => boolean;
   /** Called after each probe. */
   readonly onVerdict: (nodeId: string, isGone: boolean) => void;
 }
@@ -29,10 +32,10 @@ export interface AbsentHostsOptions {
 /** Probes hosts round-robin, managers first, until no node is absent. */
 export async function probeAbsentHosts(
   hosts: readonly AbsentHost[],
-  { clock, probe, isAbsent, onVerdict }: AbsentHostsOptions,
+  { clock, probe, isAbsent, isBusy, onVerdict }: AbsentHostsOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const dueMs = clock.monotonicMs() + REGISTER_MS;
+  const dueMs = clock.monotonicMs() + REGISTER_MS + extraRegistrationMs(hosts.length);
   // Nothing listens on a worker's cluster port, so firewalls often drop the probe.
   let workersAnswer = false;
   const ask = async ({ nodeId, addr, isManager, behindNat }: AbsentHost): Promise<void> => {
@@ -40,7 +43,8 @@ export async function probeAbsentHosts(
     // A host behind NAT has another firewall than the other workers, so neither says anything about the other.
     const isComparable = behindNat === undefined;
     if (!isSilent && !isManager && isComparable) workersAnswer = true;
-    onVerdict(nodeId, isSilent && (isManager || (workersAnswer && isComparable) || clock.monotonicMs() >= dueMs));
+    const isOverdue = clock.monotonicMs() >= dueMs && isBusy?.() !== true;
+    onVerdict(nodeId, isSilent && (isManager || (workersAnswer && isComparable) || isOverdue));
   };
   let queue = hosts.toSorted((a, b) => Number(b.isManager) - Number(a.isManager));
   while (queue.length > 0) {

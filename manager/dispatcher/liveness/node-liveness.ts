@@ -1,6 +1,6 @@
 // Tracks node liveness. Heartbeats keep a node ready, and missed ones mark it down (sooner if its host also fails
 // probes). After a day its tasks are orphaned. A new leader marks ready nodes as unknown and gives them twice the usual
-// time to register.
+// time to register, or more in a large cluster.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { aborted } from "../../../proto/base/abort.ts";
@@ -13,6 +13,7 @@ import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { extraRegistrationMs } from "../../../proto/model/registration.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Store } from "../../store/store.ts";
 import { isAwaitedWriter } from "../../volumes/writers.ts";
@@ -22,6 +23,7 @@ import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
 import { NatHosts } from "./nat-hosts.ts";
+import { ReconnectGrace } from "./reconnect-grace.ts";
 import { hostSilent, nodeState, taskOrphaned } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
@@ -52,6 +54,7 @@ export interface HostsOptions {
 export class NodeLiveness {
   readonly #options: NodeLivenessOptions;
   readonly #heartbeats: Heartbeats;
+  readonly #grace: ReconnectGrace;
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
   readonly #natHosts: NatHosts | undefined;
@@ -63,6 +66,7 @@ export class NodeLiveness {
   constructor(options: NodeLivenessOptions) {
     const { clock, random, store } = options;
     this.#options = options;
+    this.#grace = new ReconnectGrace(clock, () => store.view().nodes.count());
     this.#heartbeats = new Heartbeats({
       clock,
       random,
@@ -87,8 +91,9 @@ export class NodeLiveness {
   }
 
   /** Called when the node registers from this IP address. */
-  arrived(nodeId: string, addr: string): void {
+  arrived(nodeId: string, addr: string, { isResumed }: { readonly isResumed: boolean }): void {
     if (nodeId !== this.#options.hosts?.ownNodeId) this.#hosts?.follow(nodeId, addr);
+    if (!isResumed) this.#grace.arrived(nodeId);
     this.beat(nodeId);
   }
 
@@ -99,6 +104,7 @@ export class NodeLiveness {
 
   /** Records a heartbeat and returns the next period in milliseconds. */
   beat(nodeId: string): number {
+    this.#grace.reset(nodeId);
     this.#unknown.delete(nodeId);
     this.#orphanTimers.get(nodeId)?.();
     this.#orphanTimers.delete(nodeId);
@@ -128,6 +134,7 @@ export class NodeLiveness {
     this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
     this.#hosts?.forget(nodeId);
+    this.#grace.reset(nodeId);
     this.#natHosts?.forget(nodeId);
     this.#orphanTimers.get(nodeId)?.();
     this.#orphanTimers.delete(nodeId);
@@ -154,6 +161,8 @@ export class NodeLiveness {
     const { store, isHere } = this.#options;
     const view = store.view();
     const writes: Write[] = [];
+    // An agent can spend a whole registration timeout on the previous leader, if that one is frozen or has lost power.
+    const extraPeriods = Math.ceil(extraRegistrationMs(view.nodes.count()) / heartbeatPeriod(store));
     for (const { id, status } of view.nodes.all()) {
       if (isHere(id)) continue;
       if (status.state === NodeStatus_State.DOWN) {
@@ -162,7 +171,7 @@ export class NodeLiveness {
         continue;
       }
       this.#unknown.add(id);
-      this.#heartbeats.beat(id, DEFAULTS.heartbeatGrace * 2);
+      this.#heartbeats.beat(id, DEFAULTS.heartbeatGrace * 2 + extraPeriods);
       const message = 'Node moved to "unknown" state because a new leader started';
       writes.push(nodeState(id, { state: NodeStatus_State.UNKNOWN, message, stale: () => isHere(id) }));
     }
@@ -187,10 +196,15 @@ export class NodeLiveness {
         isManager: managerStatus !== undefined,
         behindNat: this.#natHosts?.get(id),
       }));
-    await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
+    const isBusy = (): boolean => this.#grace.isActive(heartbeatPeriod(store));
+    await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, isBusy, onVerdict }, signal);
   }
 
   #missedHeartbeats(nodeId: string): void {
+    if (this.#grace.extend(nodeId, heartbeatPeriod(this.#options.store))) {
+      this.#heartbeats.beat(nodeId, 1);
+      return;
+    }
     const message = this.#unknown.delete(nodeId)
       ? 'heartbeat failure for node in "unknown" state'
       : "heartbeat failure";

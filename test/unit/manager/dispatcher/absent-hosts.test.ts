@@ -13,6 +13,7 @@ class World {
   readonly absent: Set<string>;
   readonly silent: Set<string>;
   readonly running: Promise<void>;
+  isBusy = false;
 
   constructor(nodes: readonly string[], silent: readonly string[]) {
     this.absent = new Set(nodes);
@@ -26,6 +27,7 @@ class World {
         return "silent";
       },
       isAbsent: (id) => this.absent.has(id),
+      isBusy: () => this.isBusy,
       onVerdict: (id, isGone) => (isGone ? this.gone.add(id) : this.gone.delete(id)),
     };
     const hosts = nodes.map((id) => ({
@@ -72,4 +74,14 @@ test("many hosts are probed in turns, managers first, until all have registered"
   await w.clock.advance(100);
   await w.running;
   assert.equal(w.clock.pending, 0);
+});
+
+test("firewalled workers keep their traffic for longer in a large cluster, and while others are registering", async () => {
+  const workers = Array.from({ length: 200 }, (_, index) => `w${index}`);
+  const w = new World(workers, workers);
+  assert.deepEqual(await w.goneAfter(18_000), []);
+  w.isBusy = true;
+  assert.deepEqual(await w.goneAfter(10_000), []);
+  w.isBusy = false;
+  assert.equal((await w.goneAfter(2_000)).length, 200);
 });

@@ -385,3 +385,12 @@ test("a large service is created in transactions of at most 200 changes", () => 
   fake.settle();
   assert.equal(fake.view.tasks.all().length, 0);
 });
+
+test("among 1,000 nodes, a replacement waits long enough for its predecessor's node to reconnect", () => {
+  const fake = web(1_000, spec(1));
+  fake.stubborn.add("s1");
+  fake.setAvailability(fake.running("s1")[0]?.nodeId ?? "", NodeSpec_Availability.DRAIN, { force: true });
+  const startedAt = fake.nowMs;
+  fake.settle();
+  assert.equal(fake.nowMs - startedAt, 288_000);
+});
