@@ -30,7 +30,7 @@ export async function listNodes(
 ): Promise<void> {
   const { signal } = context;
   const filters = filtersOf(options.filter);
-  const self = (await context.local()).info({}, { signal });
+  const self = (await context.local()).info({ nodeIdOnly: true }, { signal });
   // If both calls fail, the list's error is reported.
   self.catch(() => undefined);
   // Lets the request go out, so that the daemon works while the other client loads.

@@ -11,6 +11,7 @@ import {
   type RestoreHeader,
   type RestoreUpload,
   VersionResponse,
+  InfoResponse,
 } from "../../../proto/gen/local.ts";
 import { strictError } from "../../../proto/model/strict.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
@@ -55,7 +56,10 @@ export function localHandlers(
     ...recoveryHandlers(repositories),
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),
-    info: () => node.info(),
+    info: ({ nodeIdOnly }) =>
+      nodeIdOnly === true && node.membership !== undefined
+        ? Promise.resolve(InfoResponse.create({ nodeId: node.membership.identity.info.nodeId }))
+        : node.info(),
     swarmInit: async (request, { caller, signal }) => {
       if (request.forceNewCluster) requireOwnConnection(caller, "swarm init --force-new-cluster");
       return await withKernelWarning(node.init(request, signal));
