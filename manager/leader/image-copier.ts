@@ -52,7 +52,6 @@ const RETRY_FIRST_MS = 2_000;
 const RETRY_MAX_MS = 5 * 60_000;
 /** Nodes from this level on keep needed images when they prune. */
 const KEEPING_LEVEL = 3;
-const WATCHED_KINDS: ReadonlySet<string> = new Set(["service", "node", "deployment"]);
 
 export class ImageCopier {
   readonly #options: ImageCopierOptions;
@@ -60,14 +59,19 @@ export class ImageCopier {
   /** By digest. Kept until the image has a second copy or is no longer needed. */
   readonly #attempts = new Map<string, Attempts>();
   readonly #copying = new Set<string>();
+  /** The ids of the services to recheck, or undefined for all. */
+  #serviceIds: Set<string> | undefined;
 
   constructor(options: ImageCopierOptions) {
     this.#options = options;
   }
 
-  /** Schedules a recheck. */
-  wake(): void {
-    if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
+  /** Schedules a recheck of one service, or of all. */
+  wake(serviceId?: string): void {
+    const { isEmpty } = this.#options.sources.locations;
+    if (serviceId === undefined || isEmpty) this.#serviceIds = undefined;
+    else this.#serviceIds?.add(serviceId);
+    if (!isEmpty) this.#changed.raise();
   }
 
   /** Runs until the signal aborts. */
@@ -75,7 +79,9 @@ export class ImageCopier {
     const { clock, store } = this.#options;
     const reportsDueMs = clock.monotonicMs() + REPORTS_MS;
     const unsubscribe = store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => WATCHED_KINDS.has(kind))) this.wake();
+      for (const { kind, object } of events)
+        if (kind === "service") this.wake(object.id);
+        else if (kind === "node" || kind === "deployment") this.wake();
     });
     const group = new Group(signal);
     group.spawn(async (stop) => {
@@ -102,7 +108,9 @@ export class ImageCopier {
   /** Returns the time of the next retry. */
   #startCopies(group: Group): number {
     const { clock, random, sources } = this.#options;
-    const singles = this.#singleCopies();
+    // Unfinished attempts may belong to any service.
+    const singles = this.#singleCopies(this.#attempts.size === 0 ? this.#serviceIds : undefined);
+    this.#serviceIds = new Set();
     for (const digest of this.#attempts.keys()) if (!singles.has(digest)) this.#attempts.delete(digest);
     let dueMs = Infinity;
     for (const [digest, single] of singles) {
@@ -133,10 +141,12 @@ export class ImageCopier {
     return dueMs;
   }
 
-  #singleCopies(): ReadonlyMap<string, SingleCopy> {
+  #singleCopies(serviceIds: ReadonlySet<string> | undefined): ReadonlyMap<string, SingleCopy> {
     const { sources, store } = this.#options;
     const singles = new Map<string, SingleCopy>();
-    for (const { container } of imageNeeds(store.view())) {
+    const view = store.view();
+    const services = serviceIds && [...serviceIds].flatMap((id) => view.services.get(id) ?? []);
+    for (const { container } of imageNeeds(view, services)) {
       const digest = imageDigestOf(container);
       if (digest === undefined || singles.has(digest) || !sources.locations.isUnpublished(container)) continue;
       const [holder, second] = sources.locations

@@ -5,11 +5,15 @@ import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 
-export function* imageNeeds(view: ReadTx): Generator<ImageNeed, void, undefined> {
-  for (const { pendingDelete, previousSpec, spec, workingSpec } of view.services.all()) {
+export function* imageNeeds(
+  view: ReadTx,
+  services: readonly NormalizedService[] = view.services.all(),
+): Generator<ImageNeed, void, undefined> {
+  for (const { pendingDelete, previousSpec, spec, workingSpec } of services) {
     if (pendingDelete) continue;
     yield* needsOf({ current: spec, earlier: previousSpec });
     yield* needsOf({ current: undefined, earlier: workingSpec });

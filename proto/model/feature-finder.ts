@@ -51,7 +51,7 @@ const SPEC_PATHS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
 };
 
-/** A path as a linked list. It is parsed once, because every write to the store follows every path of its kind. */
+/** A path as a linked list. */
 interface Step {
   readonly name: string;
   readonly form: "plain" | "optional";
@@ -63,9 +63,18 @@ interface FeaturePath {
   readonly steps: Step | undefined;
 }
 
+/** Paths merged by prefix, because every write to the store follows every path of its kind. */
+interface PathTree {
+  /** The paths with at most one step left. */
+  readonly leaves: readonly FeaturePath[];
+  readonly branches: readonly { readonly name: string; readonly tree: PathTree }[];
+}
+
 export class FeatureFinder {
+  readonly #features: readonly Feature[];
   /** By kind of object. */
   readonly #paths: ReadonlyMap<string, readonly FeaturePath[]>;
+  readonly #trees: ReadonlyMap<string, PathTree>;
 
   constructor(features: readonly Feature[]) {
     const paths = features.flatMap((feature) =>
@@ -74,12 +83,16 @@ export class FeatureFinder {
         .map(([kind = "", ...steps]) => ({ kind, feature, steps: parseSteps(steps) })),
     );
     this.#paths = Map.groupBy(paths, ({ kind }) => kind);
+    this.#trees = new Map([...this.#paths].map(([kind, ofKind]) => [kind, treeOf(ofKind)]));
+    this.#features = features;
   }
 
   /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
   in(kind: string, object: object): readonly Feature[] {
-    const found = this.#paths.get(kind)?.filter(({ feature, steps }) => isSet(object, steps, feature)) ?? [];
-    return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
+    const tree = this.#trees.get(kind);
+    const found: Feature[] = [];
+    if (tree !== undefined) collect(object, tree, found);
+    return found.length <= 1 ? found : this.#features.filter((feature) => found.includes(feature));
   }
 
   /** Returns the object without the feature's fields. */
@@ -101,17 +114,37 @@ export function pathsOf(field: string): readonly (readonly string[])[] {
   return paths.map((prefix) => [...prefix, ...steps]);
 }
 
-/** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
-function isSet(value: unknown, step: Step | undefined, feature: Feature): boolean {
-  if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSet(item, step, feature));
-  if (typeof value !== "object" || value === null) return false;
-  const { form, name, rest } = step;
-  if ("$case" in value)
-    return value.$case === name && isSet((value as { readonly value?: unknown }).value, rest, feature);
-  const part = (value as Readonly<Record<string, unknown>>)[name];
+function treeOf(paths: readonly FeaturePath[]): PathTree {
+  const longer = paths.flatMap(({ feature, steps }) =>
+    steps?.rest ? { name: steps.name, feature, steps: steps.rest } : [],
+  );
+  return {
+    leaves: paths.filter(({ steps }) => steps?.rest === undefined),
+    branches: [...Map.groupBy(longer, ({ name }) => name)].map(([name, rest]) => ({ name, tree: treeOf(rest) })),
+  };
+}
+
+/** Adds the features whose paths are set. A path through a list checks each item, and one through a oneof its case. */
+function collect(value: unknown, tree: PathTree, found: Feature[]): void {
+  if (typeof value !== "object" || value === null) return;
+  if (Array.isArray(value)) {
+    for (const item of value) collect(item, tree, found);
+    return;
+  }
+  const fields = value as Readonly<Record<string, unknown>>;
+  const { $case } = fields;
+  for (const { feature, steps } of tree.leaves) {
+    const isUsed =
+      steps === undefined || ($case === undefined ? isSet(fields[steps.name], steps, feature) : $case === steps.name);
+    if (isUsed && !found.includes(feature)) found.push(feature);
+  }
+  for (const branch of tree.branches)
+    if ($case === undefined) collect(fields[branch.name], branch.tree, found);
+    else if ($case === branch.name) collect(fields["value"], branch.tree, found);
+}
+
+function isSet(part: unknown, { form }: Step, feature: Feature): boolean {
   if (part === undefined) return false;
-  if (rest !== undefined) return isSet(part, rest, feature);
   const { isUsedBy, word } = feature;
   if (isUsedBy !== undefined) return isUsedBy(part as ServiceSpec);
   if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.pattern.test(text));

@@ -7,6 +7,17 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { toSnakeCase } from "../../../proto/model/service/spec-diff.ts";
 import { checkNumber } from "./fields.ts";
 
+/** Selected once, because searching the table would be half the cost of validating a spec. */
+const NUMBERS = (Object.keys(SECTIONS) as readonly (keyof Sections)[]).map((name) => {
+  const { empty, get, rows } = SECTIONS[name];
+  return {
+    name,
+    empty,
+    get,
+    numbers: typedRows(rows).filter(([, { type }]) => type === "integer" || type === "duration"),
+  };
+});
+
 /** Throws InvalidArgument for the first number that is out of range. */
 export function checkRanges(spec: NormalizedServiceSpec): void {
   const mode = toSnakeCase(spec.mode.$case);
@@ -25,13 +36,13 @@ export function checkRanges(spec: NormalizedServiceSpec): void {
     rollback: "rollback.",
     endpoint: "endpoint.",
   };
-  for (const [name, prefix] of Object.entries(prefixes)) {
-    const { empty, get, rows } = SECTIONS[name as keyof Sections];
-    const message = get(spec) ?? empty;
-    for (const [key, row] of typedRows(rows)) {
+  for (const { empty, get, name, numbers } of NUMBERS) {
+    const message = get(spec);
+    if (message === undefined) continue;
+    for (const [key, row] of numbers) {
       const value: unknown = Reflect.get(message, key);
-      const isChecked = (row.type === "integer" || row.type === "duration") && value !== Reflect.get(empty, key);
-      if (isChecked) checkNumber({ path: prefix + toSnakeCase(key), value: Number(value) }, rangeOf(row));
+      if (value !== Reflect.get(empty, key))
+        checkNumber({ path: prefixes[name] + toSnakeCase(key), value: Number(value) }, rangeOf(row));
     }
   }
 }
