@@ -74,6 +74,8 @@ async function measure(fleet: Fleet, nodes: number): Promise<Result> {
     ["finding a tenth of the hosts dead", "s", tenth.found],
     ["running their tasks elsewhere", "s", tenth.replaced],
   ];
+  // Keeps these results visible if a larger fleet fails.
+  console.error(values.map(([what, unit, value]) => `  ${what}: ${rounded(value)} ${unit}`).join("\n"));
   return { nodes, idle, deadHostSeconds: Math.max(...found), values };
 }
 

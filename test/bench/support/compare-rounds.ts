@@ -46,10 +46,12 @@ export async function compareRounds(options: {
   });
 }
 
+/** A measurement with several peers has a row for each. */
 function withRelative(rows: readonly BenchRow[]): readonly BenchRow[] {
-  return rows.flatMap((row) =>
-    row.ratio === undefined
-      ? [row]
-      : [row, { what: `${row.what}, relative`, unit: "x", ours: row.ratio, runs: row.runs }],
-  );
+  return rows.flatMap((row) => {
+    const same = rows.filter(({ what }) => what === row.what);
+    const what = `${row.what}, relative${same.length > 1 ? ` to ${row.peer_name ?? "peer"}` : ""}`;
+    const relative = row.ratio === undefined ? [] : [{ what, unit: "x", ours: row.ratio, runs: row.runs }];
+    return row === same[0] ? [row, ...relative] : relative;
+  });
 }

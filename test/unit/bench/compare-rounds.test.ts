@@ -33,3 +33,21 @@ test("versions without a common row are an error", async () => {
     /v1 measures none/,
   );
 });
+
+test("a measurement with two peers counts once, and is compared for each peer", async () => {
+  const row = { what: "speed", unit: "/s", ours: 10, runs: 1 };
+  const side = () =>
+    Promise.resolve([
+      { ...row, peer_name: "a", ratio: 5 },
+      { ...row, peer_name: "b", ratio: 0.5 },
+    ]);
+  const rows = await compareRounds({ ours: side, other: side, otherName: "v1", rounds: 1 });
+  assert.deepEqual(
+    rows.map(({ what, ratio, runs }) => [what, ratio, runs]),
+    [
+      ["speed", 1, 1],
+      ["speed, relative to a", 1, 1],
+      ["speed, relative to b", 1, 1],
+    ],
+  );
+});

@@ -10,7 +10,7 @@ export type AgentCommand =
   | { readonly kind: "status" };
 
 const agents = new Map<string, FleetAgent>();
-const joins = new Semaphore(5);
+const joins = new Semaphore(15);
 
 function start(addr: string, settings: JoinSettings): Promise<void> {
   const agent = new FleetAgent(addr);

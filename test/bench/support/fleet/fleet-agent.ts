@@ -11,13 +11,13 @@ import { createLogger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { ImageSourcesService } from "../../../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../../../proto/gen/dispatcher.ts";
-import { NetworksService } from "../../../../proto/gen/networks.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { type RpcChannel, tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
 import type { Service } from "../../../../proto/rpc/methods.ts";
 import { clientCredentials } from "../../../../proto/rpc/tls.ts";
 import { FakeNetworks, FakeRuntime } from "./fake-host.ts";
+import { SharingNetworksService } from "./shared-entries.ts";
 
 export interface JoinSettings {
   readonly managers: readonly string[];
@@ -105,7 +105,7 @@ export class FleetAgent {
   #link(channel: RpcChannel): ManagerLink {
     return {
       client: createClient(this.#counted(DispatcherService), channel),
-      networks: createClient(this.#counted(NetworksService), channel),
+      networks: createClient(this.#counted(SharingNetworksService), channel),
       images: createClient(ImageSourcesService, channel),
       close: () => channel.close(),
     };

@@ -91,10 +91,11 @@ export class FleetWorkers implements AsyncDisposable {
 
   #spawn(): ChildProcess {
     const log = openSync(join(this.#dir, "agents.log"), "a");
-    const program = [process.execPath, join(import.meta.dirname, "agent-process.ts")];
+    const program = [process.execPath, "--v8-pool-size=1", join(import.meta.dirname, "agent-process.ts")];
     const words = [`--net=/run/netns/${this.#namespace}`, ...program];
-    // The kernel shares the CPU equally among sessions, and each daemon has its own.
-    const child = spawn("nsenter", words, { detached: true, stdio: ["ignore", log, "inherit", "ipc"] });
+    // The kernel shares the CPU equally among sessions, and each daemon has its own. The workers stay in this one,
+    // because real workers do not compete with the leader.
+    const child = spawn("nsenter", words, { stdio: ["ignore", log, "inherit", "ipc"] });
     closeSync(log);
     this.#processes.push(child);
     this.#exits.push(once(child, "exit").then(() => this.#run.abort(new Error("a process of agents has exited"))));
