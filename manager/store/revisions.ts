@@ -3,7 +3,7 @@
 
 import { Revision } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { type NormalizedRevision, type NormalizedService, normalizeRevision } from "../../proto/model/objects.ts";
+import { type NormalizedRevision, type NormalizedService } from "../../proto/model/objects.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
 export interface RevisionMetadata {
@@ -20,7 +20,7 @@ export interface RevisionMetadata {
 export function addRevision(tx: WriteTx, service: NormalizedService, info: RevisionMetadata): NormalizedService {
   const number = service.revision + 1;
   const { id: serviceId, spec } = service;
-  tx.revisions.create(normalizeRevision(Revision.create({ ...info, serviceId, number, spec })));
+  tx.revisions.create({ ...Revision.create({ ...info, serviceId, number }), meta: service.meta, spec });
   for (const { id } of revisionsOf(tx, serviceId).slice(DEFAULTS.revisionsMax)) tx.revisions.remove(id);
   return { ...service, revision: number };
 }

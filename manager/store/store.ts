@@ -18,7 +18,7 @@ import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget
 import { type SaveMode, savedObjects, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { Tables } from "./tables.ts";
-import { taskSharing } from "./task-sharing.ts";
+import { fieldSharing } from "./field-sharing.ts";
 import { Transactions } from "./transaction.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
@@ -161,7 +161,7 @@ export class Store implements ReplayTarget {
     const events: StoreEvent[] = [];
     let newest = { version: -1, updatedAtMs: 0 };
     // Decode everything first, so that a damaged snapshot changes nothing.
-    const objects = Array.from(savedObjects(snapshot), taskSharing(this.#view));
+    const objects = Array.from(savedObjects(snapshot), fieldSharing(this.#view));
     for (const normalized of objects) {
       if (normalized.object.meta.version > newest.version) newest = normalized.object.meta;
       const old = this.#committed.rows[normalized.kind].get(normalized.object.id);
@@ -191,7 +191,7 @@ export class Store implements ReplayTarget {
   apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void {
     this.#undoFrom(0);
     const events: StoreEvent[] = [];
-    const share = taskSharing(this.#view);
+    const share = fieldSharing(this.#view);
     for (const { action, object } of changes.changes) {
       if (object === undefined) continue;
       const normalized = normalizeObject(object);

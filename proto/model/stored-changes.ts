@@ -11,11 +11,12 @@ import { LEVEL, VERSION } from "./levels.ts";
  */
 const MARK = 0x07;
 const FIXED_BYTES = 3;
+const VERSION_BYTES = [...Buffer.from(VERSION, "latin1")];
 
 /** The prefix for data that needs this level. */
 export function levelStamp(needsLevel: number): Uint8Array {
   if (needsLevel <= 1) return new Uint8Array(0);
-  return Buffer.concat([Buffer.from([MARK, needsLevel, VERSION.length]), Buffer.from(VERSION, "latin1")]);
+  return Uint8Array.of(MARK, needsLevel, VERSION.length, ...VERSION_BYTES);
 }
 
 export function encodeStored(changes: StoreChanges): Uint8Array {

@@ -1,4 +1,4 @@
-// Tests that tasks from the log and from snapshots share equal fields, and keep every difference.
+// Tests that objects from the log and from snapshots share equal fields, and keep every difference.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -29,6 +29,21 @@ const LOADERS: Readonly<Record<string, (store: Store, bytes: Uint8Array) => void
 };
 
 for (const [source, load] of Object.entries(LOADERS)) {
+  test(`a service and its revision from ${source} share their specification only if it is equal`, () => {
+    for (const name of ["web", "other"]) {
+      const objects = [
+        { $case: "revision", value: { id: "r", serviceId: "s", number: 1, spec: { name } } },
+        { $case: "service", value: { id: "s", revision: 1, spec: { name: "web" } } },
+      ] as const;
+      const changes = objects.map((object) => ({ action: StoreChange_Action.CREATE, object }));
+      const store = new Store({ now: () => 0 });
+      load(store, StoreChanges.encode(StoreChanges.create({ changes })).finish());
+      const [revision, service] = [store.view().revisions.get("r"), store.view().services.get("s")];
+      assert.deepEqual([revision?.spec.name, service?.spec.name], [name, "web"]);
+      assert.equal(revision?.spec === service?.spec, name === "web");
+    }
+  });
+
   test(`tasks from ${source} share their specification`, () => {
     const store = new Store({ now: () => 0 });
     load(store, encoded(MANY));

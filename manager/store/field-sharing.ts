@@ -1,16 +1,27 @@
-// Lets decoded tasks share equal fields, as the tasks that a leader creates do. Every encoded task has its own copy of
+// Lets decoded objects share equal fields, as those that a leader creates do. Every encoded task has its own copy of
 // the specification, which would otherwise take most of the memory of a follower or a restarted manager.
 
-import type { NormalizedTask } from "../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
 import type { KindAndObject } from "./events.ts";
 import type { ReadsByKind } from "./tx.ts";
 
 type Fields = Record<string, unknown>;
 
 /** Returns a function for the objects of one log entry or snapshot. Its result always equals its argument. */
-export function taskSharing({ services, tasks }: ReadsByKind): (decoded: KindAndObject) => KindAndObject {
+export function fieldSharing({ services, tasks }: ReadsByKind): (decoded: KindAndObject) => KindAndObject {
   const siblings = new Map<string, NormalizedTask>();
+  const specs = new Map<string, NormalizedServiceSpec>();
+  const withSpec = <T extends { readonly spec: NormalizedServiceSpec }>(object: T, key: string): T => {
+    const spec = specs.get(key);
+    if (isEqual(object.spec, spec)) return { ...object, spec };
+    specs.set(key, object.spec);
+    return object;
+  };
   return (decoded) => {
+    if (decoded.kind === "service")
+      return { ...decoded, object: withSpec(decoded.object, `${decoded.object.id}/${decoded.object.revision}`) };
+    if (decoded.kind === "revision")
+      return { ...decoded, object: withSpec(decoded.object, `${decoded.object.serviceId}/${decoded.object.number}`) };
     if (decoded.kind !== "task") return decoded;
     const { id, serviceId, specVersion } = decoded.object;
     const key = `${serviceId}/${specVersion}`;
