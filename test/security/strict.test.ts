@@ -127,9 +127,8 @@ test("the Redis user follows the role, and backup-encryption rejects a backup wi
     lab.tsswarm(node, ["system", "backup", "-o", `${lab.scratch}/${node}${flags.join("")}`, ...flags], {
       input: "sesame",
     });
-  await eventually(
-    async () => /strict check "backup-encryption"/.test((await backup("w1", "--unencrypted")).stderr) || undefined,
-  );
+  await eventually(async () => (await lab.tsswarm("w1", ["node", "ls"])).code === 0 || undefined);
+  assert.match((await backup("w1", "--unencrypted")).stderr, /strict check "backup-encryption"/);
   assert.ok(!existsSync(`${lab.scratch}/w1--unencrypted`));
   assert.partialDeepStrictEqual(await backup("w1", "--passphrase-file", "-"), { code: 0, stderr: "" });
   assert.match((await backup("m1")).stderr, /not encrypted, and has the CA's key and any stored registry passwords/);
