@@ -60,7 +60,7 @@ const PACKAGES = {
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk", ...BROWSER],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
-  volumes: [...TEST, "fuse3", "attr", "acl", ...POSTGRES_LIBRARIES],
+  volumes: [...TEST, "fuse3", "attr", "acl", ...BROWSER, ...POSTGRES_LIBRARIES],
   security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "vdeplug", "nginx-light", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
