@@ -13,7 +13,7 @@ export function processesNaming(...texts: readonly string[]): readonly string[] 
     .filter((pid) => /^\d+$/.test(pid) && Number(pid) !== process.pid && isAlive(Number(pid)))
     .map((pid) => ({ pid, text: readIfThere(`/proc/${pid}/cmdline`) + readIfThere(`/proc/${pid}/cgroup`) }))
     .filter(({ text }) => texts.every((each) => text.includes(each)))
-    .map(({ pid, text }) => `process ${pid} ${text.replaceAll("\0", " ").slice(0, 200)}`);
+    .map(({ pid, text }) => `process ${pid} ${text.replaceAll("\0", " ")}`);
 }
 
 /** Returns an empty string if the process has exited. */
