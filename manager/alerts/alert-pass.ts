@@ -6,9 +6,10 @@ import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
 import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
-import { type NewId, type Pass, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { CHECKS, type Check, affectedObjects } from "./detect.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
@@ -21,7 +22,7 @@ export class AlertPass implements Pass {
   readonly #newId: NewId;
   /** Keys have the form "<check index>/<object id>". */
   readonly #dirty = new Set<string>();
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   readonly #healthySince = new Map<string, UnixMs>();
   #isOn = false;
 
@@ -38,14 +39,14 @@ export class AlertPass implements Pass {
     this.#isOn = tx.webhooks.count() > 0;
     if (!this.#isOn) return null;
     if (!wasOn) this.#markAll(tx);
-    for (const [key, at] of this.#wakes) if (at <= now) this.#dirty.add(key);
+    this.#wakes.moveDue(now, this.#dirty);
     const isDone = visit(tx, this.#dirty, (key) => {
       const [, position, id = ""] = /^(\d+)\/(.*)$/s.exec(key) ?? [];
       const check = CHECKS[Number(position)];
       if (check !== undefined && !this.#evaluate(tx, { check, id, key }, { now, limit })) return "full";
       return check?.event === "crash-loop" ? tx.tasks.byService(id).length : 1;
     });
-    return isDone ? earlier([...this.#wakes.values()]) : now;
+    return isDone ? this.#wakes.next() : now;
   }
 
   #mark({ id, type }: { readonly type: string; readonly id: string }): void {

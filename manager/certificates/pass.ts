@@ -5,9 +5,10 @@ import { equalValues } from "../../proto/base/equal.ts";
 import { Certificate } from "../../proto/gen/certificates.ts";
 import { RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { Claims } from "./claims.ts";
 import { desiredCertificate } from "./desired.ts";
 import { DASHBOARD } from "./own.ts";
@@ -24,7 +25,7 @@ export class CertificatePass implements Pass {
   readonly #dirtyHosts = new Set<string>();
   /** The hosts whose source is a secret. */
   readonly #ownHosts = new Set<string>();
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   #mayHaveTooMany = false;
 
   constructor(newId: NewId) {
@@ -47,9 +48,9 @@ export class CertificatePass implements Pass {
     for (const owner of this.#dirtyOwners)
       for (const host of this.#claims.refresh(tx, owner)) this.#dirtyHosts.add(host);
     this.#dirtyOwners.clear();
-    for (const [host, at] of this.#wakes) if (at <= now) this.#dirtyHosts.add(host);
+    this.#wakes.moveDue(now, this.#dirtyHosts);
     const isDone = visit(tx, this.#dirtyHosts, (host) => this.#reconcile(tx, host, { now, limit }));
-    return isDone && this.#prune(tx, limit) ? earlier([...this.#wakes.values()]) : now;
+    return isDone && this.#prune(tx, limit) ? this.#wakes.next() : now;
   }
 
   #reconcile(tx: WriteTx, host: string, { limit, now }: { readonly now: UnixMs; readonly limit: number }): StepResult {

@@ -15,12 +15,13 @@ import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
@@ -47,7 +48,7 @@ export class EnforcePass implements Pass {
    */
   readonly #held = new Set<string>();
   /** When to recheck each task that is waiting for its node, keyed by task ID. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -74,9 +75,9 @@ export class EnforcePass implements Pass {
     });
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => this.#mark(tx.tasks.byNode(id)));
     const servicesSeen = visit(tx, this.#dirtyServices, (id) => this.#mark(tx.tasks.byService(id)));
-    for (const [id, at] of this.#wakes) if (at <= now) this.#dirtyTasks.add(id);
+    this.#wakes.moveDue(now, this.#dirtyTasks);
     const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, id, { now, limit }));
-    return volumesSeen && nodesSeen && servicesSeen && tasksSeen ? earlier([...this.#wakes.values()]) : now;
+    return volumesSeen && nodesSeen && servicesSeen && tasksSeen ? this.#wakes.next() : now;
   }
 
   #mark(tasks: readonly NormalizedTask[]): number {

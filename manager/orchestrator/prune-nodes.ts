@@ -11,9 +11,10 @@ import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { waitsForVolumes } from "../volumes/obstacle.ts";
 import { isAwaitedWriter } from "../volumes/writers.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
@@ -24,7 +25,7 @@ export class PrunePass implements Pass {
   /** IDs of down workers, if pruning is enabled. */
   readonly #lost = new Set<string>();
   /** When to recheck each down node, keyed by node ID. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   /** Deadlines for nodes that never registered, counted from when this leader could first accept them. */
   readonly #expected = new Map<string, UnixMs>();
   #everything = false;
@@ -40,11 +41,11 @@ export class PrunePass implements Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (this.#everything) for (const { id } of tx.nodes.all()) this.#dirty.add(id);
     this.#everything = false;
-    for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
+    this.#wakes.moveDue(now, this.#dirty);
     const [cluster] = tx.clusters.all();
     const afterMs = cluster?.spec.nodePruneAfterMs ?? 0;
     const seen = visit(tx, this.#dirty, (id) => this.#node(tx, id, { afterMs, limit, now }));
-    return seen ? earlier([...this.#wakes.values()]) : now;
+    return seen ? this.#wakes.next() : now;
   }
 
   #node(

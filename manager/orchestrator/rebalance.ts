@@ -7,11 +7,12 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REBALANCE_CAUSE, movesStopFirst } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { whyImmovable, nextMove } from "../placement/rebalance.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { progressAt } from "./update/failure.ts";
 
@@ -35,7 +36,7 @@ export class RebalancePass implements Pass {
   readonly #dirty = new Set<string>();
   /** IDs of replacement tasks that are not running yet. */
   readonly #coming = new Set<string>();
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -55,13 +56,13 @@ export class RebalancePass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
-    if (this.#dirty.size === 0) return earlier([...this.#wakes.values()]);
+    this.#wakes.moveDue(now, this.#dirty);
+    if (this.#dirty.size === 0) return this.#wakes.next();
     const book = this.#moving.size === 0 ? undefined : (this.#book ?? LoadBook.unread(tx));
     this.#book = book;
     if (book?.sync(tx) === false) return now;
     const seen = visit(tx, this.#dirty, (id) => (book === undefined ? 1 : this.#service(tx, id, { book, now, limit })));
-    return seen ? earlier([...this.#wakes.values()]) : now;
+    return seen ? this.#wakes.next() : now;
   }
 
   #retry(): void {

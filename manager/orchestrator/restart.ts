@@ -9,11 +9,12 @@ import { restartPolicyOf } from "../../proto/model/service/mode.ts";
 import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { WakeTimes } from "../wake-times.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
@@ -53,7 +54,7 @@ export class RestartPass implements Pass {
   /** Nodes whose tasks may be blocking a successor. */
   readonly #dirtyNodes = new Set<string>();
   /** When to recheck each slot with a waiting task, keyed by slot key. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   /** Keys of slots whose task is a standby, or is waiting for its node to boot or for an earlier writer of any slot. */
   readonly #blocked = new Set<string>();
   #hasChanged = false;
@@ -76,11 +77,11 @@ export class RestartPass implements Pass {
       for (const task of tasks) this.#mark(task);
       return tasks.length;
     });
-    for (const [key, at] of this.#wakes) if (at <= now) this.#dirty.add(key);
+    this.#wakes.moveDue(now, this.#dirty);
     if (this.#hasChanged) for (const key of this.#blocked) this.#dirty.add(key);
     this.#hasChanged = false;
     const slotsSeen = visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit }));
-    return nodesSeen && slotsSeen ? earlier([...this.#wakes.values()]) : now;
+    return nodesSeen && slotsSeen ? this.#wakes.next() : now;
   }
 
   #mark(task: NormalizedTask): void {

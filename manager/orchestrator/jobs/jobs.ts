@@ -6,9 +6,10 @@ import { type CronSchedule, CronSchedule_Concurrency } from "../../../proto/gen/
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
+import { WakeTimes } from "../../wake-times.ts";
 import { type JobRun, runOf } from "./run.ts";
 import { type ParsedSchedule, nextJobStatus, parseJobSchedule } from "./schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "../new-task.ts";
@@ -24,7 +25,7 @@ export class JobPass implements Pass {
   /** Service IDs. */
   readonly #dirty = new Set<string>();
   /** When the next scheduled run is due, keyed by service ID. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   /** Parsed schedules, keyed by service ID. */
   readonly #timetables = new Map<string, { readonly schedule: CronSchedule; readonly timetable: ParsedSchedule }>();
 
@@ -39,9 +40,9 @@ export class JobPass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
+    this.#wakes.moveDue(now, this.#dirty);
     const seen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
-    return seen ? earlier([...this.#wakes.values()]) : now;
+    return seen ? this.#wakes.next() : now;
   }
 
   #service(tx: WriteTx, id: string, run: Run): StepResult {

@@ -9,12 +9,13 @@ import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { WakeTimes } from "../../wake-times.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";
@@ -58,7 +59,7 @@ export class UpdatePass implements Pass {
   /** IDs of services whose tasks a volume move has stopped. */
   readonly #paused = new Set<string>();
   /** When to recheck each waiting service, keyed by service ID. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
 
   constructor(newId: NewId, whyNoRollback: RollbackCheck, canaries: CanaryObserver) {
     this.#newId = newId;
@@ -95,9 +96,9 @@ export class UpdatePass implements Pass {
       if (isUpdateInProgress(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
       return 1;
     });
-    for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
+    this.#wakes.moveDue(now, this.#dirty);
     const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
-    return nodesSeen && tasksSeen && lostTaskSeen && servicesSeen ? earlier([...this.#wakes.values()]) : now;
+    return nodesSeen && tasksSeen && lostTaskSeen && servicesSeen ? this.#wakes.next() : now;
   }
 
   #service(tx: WriteTx, id: string, run: Run): StepResult {

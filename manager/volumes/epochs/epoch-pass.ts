@@ -8,9 +8,10 @@ import { VolumeDisk_State, type VolumeRetirement } from "../../../proto/gen/volu
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
+import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { WakeTimes } from "../../wake-times.ts";
 import { putCopies } from "../copies.ts";
 import { relativesOf } from "./blocked.ts";
 import { followHighestEpoch } from "./follow.ts";
@@ -35,7 +36,7 @@ export class EpochPass implements Pass {
   /** The names of which some copy has an epoch or a size. */
   readonly #known = new Set<string>();
   /** When to retry a job, by volume name. */
-  readonly #wakes = new Map<string, UnixMs>();
+  readonly #wakes = new WakeTimes();
   #hasLostNode = false;
 
   constructor(newId: NewId) {
@@ -57,9 +58,9 @@ export class EpochPass implements Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     for (const name of this.#hasLostNode ? this.#known : []) this.#dirty.add(name);
     this.#hasLostNode = false;
-    for (const [name, at] of this.#wakes) if (at <= now) this.#dirty.add(name);
+    this.#wakes.moveDue(now, this.#dirty);
     const seen = visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit }));
-    return seen ? earlier([...this.#wakes.values()]) : now;
+    return seen ? this.#wakes.next() : now;
   }
 
   #volume(tx: WriteTx, name: string, run: Run): StepResult {
