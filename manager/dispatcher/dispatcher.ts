@@ -3,11 +3,8 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
-import type { Clock } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
-import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import type { Random } from "../../proto/base/random.ts";
 import type {
   AssignmentChange,
   AssignmentsMessage,
@@ -17,7 +14,6 @@ import type {
   SessionRequest,
   UpdateTaskStatusRequest,
 } from "../../proto/gen/dispatcher.ts";
-import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
 import type { RoutersService } from "../../proto/gen/routes.ts";
 import type { NodeTunnel } from "../../proto/gen/tunnel-control.ts";
 import { NODE_KEYS, nodeTrust } from "../../proto/model/ca-rotation.ts";
@@ -25,29 +21,28 @@ import { LOG_CONFIG } from "../../proto/model/features.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
-import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { checkReport } from "../routing/check-report.ts";
-import type { Store, StoreCommit } from "../store/store.ts";
+import type { StoreCommit } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { AssignmentSet } from "./assignment-set.ts";
-import { attachContainer, detachContainer, findAttachable } from "./network/attachments.ts";
+import { detachContainer } from "./network/attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import { RestoreReports } from "./restore/reports.ts";
 import { CredentialSet } from "./credential-set.ts";
 import { nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network/feed.ts";
+import { type NetworkHandlers, networkHandlers } from "./network/handlers.ts";
 import { PathReports } from "./network/path-reports.ts";
 import { Routers } from "./network/routers.ts";
 import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
-import { RateLimit } from "./rate-limit.ts";
 import { RegistrationQueue } from "./registration-queue.ts";
 import { checkAdmissible, checkDescription } from "./check-description.ts";
-import { checkUpdates, checkProgramPorts, checkTunnelError } from "./status-reports.ts";
-import { Session } from "./session.ts";
+import { checkUpdates } from "./status-reports.ts";
+import { SessionRegistry, type SessionRegistryOptions, nodeOf, removed } from "./session-registry.ts";
 import type { StreamBroker } from "./stream-broker.ts";
 import { taskFiles } from "./task-files.ts";
 import { type PeerEndpoints, VolumeJobSet, nodesAffectedBy } from "./volume-jobs/job-set.ts";
@@ -58,14 +53,8 @@ const WINDOW_MS = 100;
 /** Number of batches that go immediately after an idle period. */
 const STATUS_BURST = 10;
 const ASSIGNMENTS_BURST = 4;
-const REGISTRATIONS_MAX = 3;
-const REGISTRATIONS_WINDOW_MS = 8_000;
 
-export interface DispatcherOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface DispatcherOptions extends SessionRegistryOptions {
   readonly streams: StreamBroker;
   /** This manager's host:port. It stands in for the loopback address that the local agent connects from. */
   readonly ownAddr?: string;
@@ -79,25 +68,22 @@ export interface DispatcherOptions {
 
 export class Dispatcher {
   readonly handlers: Handlers<DispatcherService>;
-  readonly networkHandlers: Omit<Handlers<NetworksService>, "acknowledgeStream">;
+  readonly networkHandlers: NetworkHandlers;
   readonly routerHandlers: Handlers<RoutersService>;
   readonly routerReports: Routers = new Routers(() => this.#networks?.routers);
   readonly #options: DispatcherOptions;
   readonly #writer: BatchWriter;
   readonly #life: NodeLiveness;
-  readonly #census: RestoreReports;
-  readonly #registrations: RateLimit;
+  readonly #restoreReports: RestoreReports;
   readonly #arrivals: RegistrationQueue;
   readonly #paths: PathReports;
-  /** By node id. Invariant: at most one session per node, and no ended sessions. */
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions: SessionRegistry;
   /** Raised when a volume job may name a node that has been removed. */
   readonly #jobsOrphaned = new Notifier();
   /** host:port of every manager with a known address. */
   #managers: readonly string[] = [];
   /** Set while the dispatcher runs. */
   #networks: NetworkFeed | undefined;
-  #hasStopped = false;
 
   constructor(options: DispatcherOptions) {
     const { clock, store } = options;
@@ -106,79 +92,62 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
-    this.#census = new RestoreReports({ store, writer: this.#writer });
-    this.#registrations = new RateLimit({ clock, max: REGISTRATIONS_MAX, windowMs: REGISTRATIONS_WINDOW_MS });
+    this.#restoreReports = new RestoreReports({ store, writer: this.#writer });
+    this.#sessions = new SessionRegistry(options);
     this.#arrivals = new RegistrationQueue(clock);
     this.#paths = new PathReports(clock);
     this.#life = new NodeLiveness({
       ...options,
       writer: this.#writer,
-      isHere: (nodeId) => this.#sessions.has(nodeId),
+      isHere: (nodeId) => this.#sessions.get(nodeId) !== undefined,
       onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
       onUnresponsive: (nodeId) =>
-        this.#end(nodeId, new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`)),
+        this.#sessions.end(
+          nodeId,
+          new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`),
+        ),
     });
     this.handlers = {
       session: (request, context) => this.#session(request, context),
       heartbeat: async ({ paths, sessionId }, { caller }) => {
-        const session = this.#current(caller, sessionId);
+        const session = this.#sessions.current(caller, sessionId);
         this.#paths.take(session, paths);
-        const periodMs = await this.#census.beat(session, this.#life.beat(session.nodeId));
+        const periodMs = await this.#restoreReports.beat(session, this.#life.beat(session.nodeId));
         return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG) };
       },
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),
       stream: (frames, { caller, signal }) => options.streams.accept(nodeOf(caller).nodeId, frames, signal),
       taskFiles: ({ taskId }, { caller, signal }) => {
-        const nodeId = this.#node(nodeOf(caller).nodeId).id;
+        const nodeId = this.#sessions.node(nodeOf(caller).nodeId).id;
         return yieldBetweenPages(taskFiles(store.view(), { nodeId, taskId }), { clock, signal });
       },
       reportVolumes: (request, { caller }) =>
-        reportVolumes(store, request, () => this.#current(caller, request.sessionId).nodeId),
+        reportVolumes(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>
-        Promise.try(() => neededVolumes(store.view(), this.#node(nodeOf(caller).nodeId), names)),
+        Promise.try(() => neededVolumes(store.view(), this.#sessions.node(nodeOf(caller).nodeId), names)),
       reportVolumeJobs: async ({ reports, sessionId }, { caller }) => {
-        await this.#writer.write(jobReports(this.#current(caller, sessionId).nodeId, reports));
+        await this.#writer.write(jobReports(this.#sessions.current(caller, sessionId).nodeId, reports));
         return {};
       },
       leave: async (_request, { caller }) => {
-        const { id } = this.#node(nodeOf(caller).nodeId);
-        this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
+        const { id } = this.#sessions.node(nodeOf(caller).nodeId);
+        this.#sessions.end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
         await this.#life.left(id);
-        await this.#census.left(id);
+        await this.#restoreReports.left(id);
         for (const each of options.store.view().attachments.byNode(id)) await detachContainer(options.store, each);
         return {};
       },
     };
-    this.networkHandlers = {
-      table: ({ sessionId }, context) => this.#table(sessionId, context),
-      acknowledge: ({ programPorts, sequence, sessionId, tunnelError = "" }, { caller }) => {
-        const { nodeId } = this.#current(caller, sessionId);
-        this.#feed().acknowledge(nodeId, sequence, {
-          programPorts: checkProgramPorts(programPorts),
-          tunnelError: checkTunnelError(tunnelError),
-        });
-        return Promise.resolve({});
-      },
-      withdraw: (request, context) => this.#withdraw(request, context),
-      findAttachable: ({ ref, sessionId }, { caller }) => {
-        const { nodeId } = this.#current(caller, sessionId);
-        return Promise.resolve({ network: findAttachable(options.store.view(), { nodeId, ref }) });
-      },
-      attachContainer: async ({ sessionId, ...request }, { caller, signal }) => {
-        const { nodeId } = this.#current(caller, sessionId);
-        const addresses = await attachContainer(options.store, { ...request, nodeId }, signal);
-        await this.#feed().untilKnown([`endpoint/${request.id}`], signal);
-        return { addresses };
-      },
-      detachContainer: async ({ id, sessionId }, { caller }) => {
-        await detachContainer(options.store, { id, nodeId: this.#current(caller, sessionId).nodeId });
-        return {};
-      },
-    };
+    this.networkHandlers = networkHandlers({
+      store,
+      sessions: this.#sessions,
+      restoreReports: this.#restoreReports,
+      feed: () => this.#feed(),
+    });
     this.routerHandlers = {
       report: ({ report, sessionId }, { caller }) => {
-        const { nodeId } = this.#current(caller, sessionId);
+        const { nodeId } = this.#sessions.current(caller, sessionId);
         this.routerReports.take(nodeId, checkReport(report, store.view()));
         return Promise.resolve({});
       },
@@ -193,7 +162,7 @@ export class Dispatcher {
     const unsubscribe = this.#options.store.subscribe((commit) => {
       this.#observe(commit);
       feed.observe(commit);
-      this.#census.observe();
+      this.#restoreReports.observe();
     });
     this.#findManagers();
     try {
@@ -204,9 +173,7 @@ export class Dispatcher {
     } finally {
       unsubscribe();
       this.#networks = undefined;
-      this.#hasStopped = true;
-      const stopping = new SwarmError("Unavailable", "the manager is stopping");
-      for (const nodeId of this.#sessions.keys()) this.#end(nodeId, stopping);
+      this.#sessions.close();
     }
   }
 
@@ -219,14 +186,13 @@ export class Dispatcher {
     const { logger, store, streams } = this.#options;
     const isResumed = this.#sessions.get(nodeId)?.id === request.sessionId;
     if (!isResumed) await this.#arrivals.turn(nodeId, signal);
-    if (this.#hasStopped) throw new SwarmError("Unavailable", "the manager is stopping");
     checkAdmissible(store.view(), description);
-    const session = this.#register(nodeId, request.sessionId);
+    const session = this.#sessions.register(nodeId, request.sessionId);
     const owner = keyOwner(store.view(), nodeId, keysOf(description.tunnel))?.id;
     if (owner !== undefined) logger.warn("ignoring a WireGuard key that another node has", { node: nodeId, owner });
     session.tunnel = description.tunnel;
     session.runsVolumeJobs = description.volumeSupport !== undefined;
-    const wantsTasks = this.#census.begin(session, request);
+    const wantsTasks = this.#restoreReports.begin(session, request);
     const stream = session.open("session", signal);
     const unlisten = streams.listen(nodeId, () => session.changed.raise());
     // Whether its tasks are still moving depends on tasks on other nodes.
@@ -247,7 +213,7 @@ export class Dispatcher {
           level = this.#storedLevel();
           await this.#writer.write([(tx) => (stream.signal.aborted ? 0 : ready(tx))]);
         }
-        const node = this.#node(nodeId);
+        const node = this.#sessions.node(nodeId);
         const open = streams.announced(nodeId);
         const fresh = open.filter((each) => !announced.has(each.streamId));
         announced = new Set(open.map((each) => each.streamId));
@@ -280,25 +246,11 @@ export class Dispatcher {
     }
   }
 
-  /** Resumes the node's session, or replaces it with a new one. */
-  #register(nodeId: string, sessionId: string): Session {
-    this.#node(nodeId);
-    const before = this.#sessions.get(nodeId);
-    if (before !== undefined && before.id === sessionId) return before;
-    if (!this.#registrations.admit(nodeId))
-      throw new SwarmError("Unavailable", `node ${nodeId} is registering too often; wait a few seconds`);
-    this.#end(nodeId, new SwarmError("FailedPrecondition", `a newer session of node ${nodeId} replaced this one`));
-    const session = new Session({ id: newId(this.#options.random), nodeId });
-    this.#sessions.set(nodeId, session);
-    this.#options.logger.info("node registered", { node: nodeId });
-    return session;
-  }
-
   async *#assignments(
     sessionId: string,
     { caller, signal }: CallContext,
   ): AsyncGenerator<AssignmentsMessage, void, undefined> {
-    const session = this.#current(caller, sessionId);
+    const session = this.#sessions.current(caller, sessionId);
     const { clock, store } = this.#options;
     const stream = session.open("assignments", signal);
     const set = new AssignmentSet(session.nodeId);
@@ -308,7 +260,7 @@ export class Dispatcher {
     const window = new BatchWindow({ clock, windowMs: WINDOW_MS, burst: ASSIGNMENTS_BURST });
     const find = (id: string): NormalizedTask | undefined => store.view().tasks.get(id);
     try {
-      await this.#census.untilReported(session.nodeId, stream.signal);
+      await this.#restoreReports.untilReported(session.nodeId, stream.signal);
       session.dirty.clear();
       yield set.complete(store.view().tasks.byNode(session.nodeId), others());
       for (;;) {
@@ -332,41 +284,15 @@ export class Dispatcher {
     request: UpdateTaskStatusRequest,
     { caller, signal }: CallContext,
   ): Promise<Record<string, never>> {
-    const session = this.#current(caller, request.sessionId);
+    const session = this.#sessions.current(caller, request.sessionId);
     const { nodeId } = session;
-    if (await this.#census.take(session, request)) return {};
+    if (await this.#restoreReports.take(session, request)) return {};
     const find = (id: string): NormalizedTask | undefined => this.#options.store.view().tasks.get(id);
     const updates = checkUpdates(request.updates, { nodeId, find });
     const begun = updates.filter(({ status }) => status.state === TaskState.RUNNING).map(({ taskId }) => taskId);
     await this.#networks?.announce(begun, signal);
     await this.#writer.write(updates.map((update) => taskStatus(nodeId, update)));
     return {};
-  }
-
-  async *#table(
-    sessionId: string,
-    { caller, signal }: CallContext,
-  ): AsyncGenerator<NetworkTableMessage, void, undefined> {
-    const session = this.#current(caller, sessionId);
-    const stream = session.open("networks", signal);
-    try {
-      await this.#census.untilTable(session.nodeId, stream.signal);
-      yield* this.#feed().table(session.nodeId, stream.signal);
-    } finally {
-      stream.release();
-    }
-  }
-
-  async #withdraw(
-    { sessionId, taskId, waitedMs }: WithdrawRequest,
-    { caller, signal }: CallContext,
-  ): Promise<{ readonly unacknowledgedNodeIds: readonly string[] }> {
-    const { nodeId } = this.#current(caller, sessionId);
-    // A task that is no longer in the store is not in any table.
-    const task = this.#options.store.view().tasks.get(taskId);
-    if (task !== undefined && task.nodeId !== nodeId)
-      throw new SwarmError("PermissionDenied", `task ${taskId} is not on node ${nodeId}`);
-    return { unacknowledgedNodeIds: await this.#feed().withdraw(taskId, signal, waitedMs) };
   }
 
   #storedLevel(): number | undefined {
@@ -376,27 +302,6 @@ export class Dispatcher {
   #feed(): NetworkFeed {
     if (this.#networks === undefined) throw new SwarmError("Unavailable", "the manager is starting or stopping");
     return this.#networks;
-  }
-
-  #node(nodeId: string): NormalizedNode {
-    const node = this.#options.store.view().nodes.get(nodeId);
-    if (node === undefined) throw removed(nodeId);
-    return node;
-  }
-
-  #current(caller: Caller, sessionId: string): Session {
-    const { nodeId } = nodeOf(caller);
-    this.#node(nodeId);
-    const session = this.#sessions.get(nodeId);
-    if (session?.id !== sessionId)
-      throw new SwarmError("FailedPrecondition", `node ${nodeId} has no session with this id; register again`);
-    return session;
-  }
-
-  #end(nodeId: string, reason: SwarmError): void {
-    const session = this.#sessions.get(nodeId);
-    this.#sessions.delete(nodeId);
-    session?.end(reason);
   }
 
   /** Wakes the sessions that a commit affects. */
@@ -413,7 +318,7 @@ export class Dispatcher {
       } else if (kind === "node") {
         const { id, managerStatus } = object;
         if (action === "remove") {
-          this.#end(id, removed(id));
+          this.#sessions.end(id, removed(id));
           this.#life.removed(id);
         } else this.#sessions.get(id)?.changed.raise();
         // The role decides which Redis URL the node gets.
@@ -471,16 +376,6 @@ export class Dispatcher {
     this.#managers = found;
     for (const session of this.#sessions.values()) session.changed.raise();
   }
-}
-
-function nodeOf(caller: Caller): { readonly nodeId: string; readonly addr: string } {
-  if (caller.kind !== "node")
-    throw new SwarmError("PermissionDenied", "only nodes of the cluster may call the dispatcher");
-  return caller;
-}
-
-function removed(nodeId: string): SwarmError {
-  return new SwarmError("PermissionDenied", `node ${nodeId} was removed from the cluster`);
 }
 
 /** Strips the port, which is the connection's ephemeral one. */
