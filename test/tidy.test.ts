@@ -86,8 +86,8 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "manager/pass.ts",
-    files: /^manager\/pass\.ts$/,
+    name: "manager/pass.ts and wake-times.ts",
+    files: /^manager\/(pass|wake-times)\.ts$/,
     may: /^(manager\/store\/|proto\/)/,
     packages: NONE,
     forbidden: PURE,
@@ -102,7 +102,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "manager/volumes",
     files: /^manager\/volumes\//,
-    may: /^(manager\/(store|placement)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
@@ -116,14 +116,14 @@ const LAYERS: readonly Layer[] = [
   ...["orchestrator", "allocator", "autoscale", "scheduler"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   })),
   {
     name: "manager/stacks",
     files: /^manager\/stacks\//,
-    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/pass\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },
