@@ -166,7 +166,9 @@ test("a second daemon cannot use the state directory or socket of the first", as
   const second = await lab.on("w1", [`${BIN_DIR}/tsswarmd`, ...sameSocket]);
   assert.equal(second.code, 1);
   assert.match(second.stderr, /another daemon is listening on/);
-  assert.equal((await lab.local("w1").info({}, { signal: bound() })).state, InfoResponse_LocalNodeState.ACTIVE);
+  const info = await lab.local("w1").info({}, { signal: bound() });
+  assert.equal(info.state, InfoResponse_LocalNodeState.ACTIVE);
+  assert.equal((await lab.local("w1").info({ nodeIdOnly: true }, { signal: bound() })).nodeId, info.nodeId);
 });
 
 test("the socket that a killed daemon left behind is replaced", async () => {

@@ -139,6 +139,16 @@ test("services need their current and previous image until they are removed, a s
   assert.deepEqual(needed(), []);
 });
 
+test("an image is copied when its service changes between unrelated services", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1", "m2");
+  await leader.report("m1", built(NEW));
+  assert.deepEqual(await leader.sentWithin(120), []);
+  const specs = [webSpec(), webSpec({ imageDigest: NEW }), webSpec()];
+  await Promise.all(specs.map((spec, at) => addService(leader.store, `s${at}`, { spec: { ...spec, name: `s${at}` } })));
+  assert.deepEqual(await leader.sentWithin(30), ["m2"]);
+});
+
 test("a pinned image gets one more copy, on a manager first, and another when a holder goes down", async (t) => {
   const leader = new Leader(t);
   await leader.join("m1", "w1", "m2");
