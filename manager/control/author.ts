@@ -5,13 +5,12 @@ import { nodeName } from "../../proto/model/node-name.ts";
 import { userAuthor } from "../../proto/model/users/user.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ReadTx } from "../store/tx.ts";
-import type { MemberInfo } from "./nodes/members.ts";
 
 /** Returns "alice on m1" for a call on a manager's socket, or "node w1 (ID)" for a call with a node certificate. */
 export function authorOf(
   view: ReadTx,
   context: Pick<CallContext, "caller" | "forwardedBy">,
-  members: readonly Pick<MemberInfo, "nodeId" | "isLeader">[],
+  leaderId: string | undefined,
 ): string {
   const { caller, forwardedBy } = context;
   const named = (id: string | undefined): string | undefined => {
@@ -21,7 +20,7 @@ export function authorOf(
   switch (caller.kind) {
     case "local": {
       // Only the leader handles calls, so one that was not forwarded arrived on the leader's own socket.
-      const host = named(forwardedBy ?? members.find(({ isLeader }) => isLeader)?.nodeId);
+      const host = named(forwardedBy ?? leaderId);
       const { user = "root" } = caller;
       return host === undefined ? user : `${user} on ${host}`;
     }

@@ -13,10 +13,9 @@ const calls = new AsyncLocalStorage<CallContext>();
 
 /** Wraps the store for the handlers that are passed to `withAuthors`. */
 export function authoredStore(store: Store, leaderId: string): Store {
-  const members = [{ nodeId: leaderId, isLeader: true }];
   const update: Store["update"] = (write) => {
     const context = calls.getStore();
-    return store.update(write, { author: context && authorOf(store.view(), context, members) });
+    return store.update(write, { author: context && authorOf(store.view(), context, leaderId) });
   };
   return withUpdate(store, update);
 }

@@ -137,6 +137,7 @@ export class LeaderServices {
         simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       playOutDrain: (nodes, signal) =>
         simulateDrain({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, nodes, signal),
+      leaderId: log.self.nodeId,
       members: () => managerMembers(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
       pathReports: () => this.dispatcher.pathReports(),

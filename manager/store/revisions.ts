@@ -1,9 +1,9 @@
 // Records each change of a service's spec as a revision, the latest of which is the current spec. Both the control API
 // and the orchestrator's automatic rollbacks write through this file.
 
-import { Revision } from "../../proto/gen/objects.ts";
+import { Meta, Revision } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { type NormalizedRevision, type NormalizedService } from "../../proto/model/objects.ts";
+import type { NormalizedRevision, NormalizedService } from "../../proto/model/objects.ts";
 import type { ReadTx, WriteTx } from "./tx.ts";
 
 export interface RevisionMetadata {
@@ -20,7 +20,7 @@ export interface RevisionMetadata {
 export function addRevision(tx: WriteTx, service: NormalizedService, info: RevisionMetadata): NormalizedService {
   const number = service.revision + 1;
   const { id: serviceId, spec } = service;
-  tx.revisions.create({ ...Revision.create({ ...info, serviceId, number }), meta: service.meta, spec });
+  tx.revisions.create({ ...Revision.create({ ...info, serviceId, number }), meta: Meta.create(), spec });
   for (const { id } of revisionsOf(tx, serviceId).slice(DEFAULTS.revisionsMax)) tx.revisions.remove(id);
   return { ...service, revision: number };
 }

@@ -57,7 +57,7 @@ export async function updateFile(
  * services that use an older one.
  */
 export async function setFile(
-  { members, store }: ServiceDeps,
+  { leaderId, store }: ServiceDeps,
   { kind, ref, data }: SetFileRequest,
   context: CallContext,
 ): Promise<SetFileResponse> {
@@ -73,7 +73,7 @@ export async function setFile(
       .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
       .map((service) => service.id);
     if (serviceIds.length > 0)
-      tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, members()) });
+      tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, leaderId) });
     return { id: file.id, unchanged, serviceIds, warnings };
   });
   return { ...outcome, file: findFile(store.view(), noun, id) };

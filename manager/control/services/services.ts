@@ -38,7 +38,6 @@ import { authorOf } from "../author.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
-import type { MemberInfo } from "../nodes/members.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
@@ -59,8 +58,8 @@ import { routeWarnings } from "../routes/sources.ts";
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
   readonly random: Random;
-  /** The current Raft members. */
-  readonly members: () => readonly MemberInfo[];
+  /** This manager's node id. If unset, a local call's author has no host. */
+  readonly leaderId?: string;
 }
 
 /** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
@@ -88,7 +87,7 @@ export async function createService(
       );
     checkConflicts(tx, id, spec);
     checkHostSysctls(tx, spec);
-    const author = authorOf(tx, context, deps.members());
+    const author = authorOf(tx, context, deps.leaderId);
     const service = normalizeService(Service.create({ id, spec, specVersion: 1 }));
     tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
     addServiceCredentials(tx, service, logins);

@@ -99,7 +99,7 @@ export async function updateService(
     if (changed === service) return;
     if (hasSameSettings(changed.spec, service.spec)) tx.services.update(changed);
     else {
-      const author = authorOf(tx, context, deps.members());
+      const author = authorOf(tx, context, deps.leaderId);
       tx.services.update(addRevision(tx, changed, { id: revisionId, author, action: change.action }));
     }
   });

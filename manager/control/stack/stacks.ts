@@ -104,7 +104,7 @@ export async function cancelDeployment(
 ): Promise<Deployment> {
   await deps.store.update((tx) => {
     const deployment = deploymentOf(tx, request);
-    const reason = CANCELLED_BY + authorOf(tx, context, deps.members());
+    const reason = CANCELLED_BY + authorOf(tx, context, deps.leaderId);
     if (deployment?.state === DeploymentState.DEPLOYING)
       tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
     else if (deployment?.state === DeploymentState.ROLLING_BACK)
@@ -115,13 +115,13 @@ export async function cancelDeployment(
 }
 
 function deploymentMetadata(
-  { members, random, store }: StackDeps,
+  { leaderId, random, store }: StackDeps,
   { stack, requestId }: StackRequest,
   context: CallContext,
 ): Pick<Deployment, "id" | "stack" | "requestId" | "author"> {
   checkText({ path: "request_id", value: requestId }, 64);
   const id = newId(random);
-  return { id, stack, requestId: requestId || id, author: authorOf(store.view(), context, members()) };
+  return { id, stack, requestId: requestId || id, author: authorOf(store.view(), context, leaderId) };
 }
 
 function checkIdle(view: ReadTx, stack: string): void {

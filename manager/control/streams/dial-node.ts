@@ -9,14 +9,14 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import { authorOf } from "../author.ts";
-import { type NodeDeps, findNode } from "../nodes/nodes.ts";
+import { findNode } from "../nodes/nodes.ts";
 import { fieldError } from "../validate/fields.ts";
 import { type TaskStreams, checkedInput } from "./exec.ts";
 
 const DIAL_LEVEL = 3;
 
 export async function* dialNode(
-  deps: Pick<NodeDeps, "members"> & { readonly store: Store; readonly streams: TaskStreams },
+  deps: { readonly leaderId?: string; readonly store: Store; readonly streams: TaskStreams },
   requests: AsyncIterable<StreamFrame>,
   context: CallContext,
 ): AsyncGenerator<StreamFrame, void, undefined> {
@@ -35,7 +35,7 @@ export async function* dialNode(
       "FailedPrecondition",
       `node ${name} runs tsswarm ${version}, and reaching it through a manager needs ${firstReleaseOfLevel(DIAL_LEVEL)} or later: upgrade it, or run the command on that node`,
     );
-  const value = { node: node.id, user: authorOf(view, context, deps.members()) };
+  const value = { node: node.id, user: authorOf(view, context, deps.leaderId) };
   const open: StreamOpen = { taskId: "", kind: { $case: "api", value } };
   yield* deps.streams.connect(
     { nodeId: node.id, nodeName: name },

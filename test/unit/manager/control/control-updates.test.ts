@@ -42,6 +42,7 @@ async function bench(): Promise<Bench> {
     store,
     clock,
     random: seededRandom(5),
+    leaderId: leader.nodeId,
     members: () => [leader],
     playOut: () => assert.fail("nothing is planned here"),
     rotateTokens: (rootCa) => rootCa,

@@ -31,7 +31,7 @@ const using = (...references: readonly Partial<FileReference>[]): NormalizedServ
 
 /** A cluster with the secret db, which holds "one", a node n1 of this release, and a node of the first release. */
 class Site extends FakeCluster {
-  readonly deps: ServiceDeps = { store: this.store, random: seededRandom(1), members: () => [] };
+  readonly deps: ServiceDeps = { store: this.store, random: seededRandom(1) };
 
   static async open(): Promise<Site> {
     const site = new Site();
