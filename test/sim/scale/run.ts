@@ -31,6 +31,8 @@ export async function runScale(): Promise<boolean> {
   const nodes = wholeNumber("--nodes", values.nodes ?? (values.quick ? "500" : "5000"), NODES_MIN);
   const tasks = wholeNumber("--tasks", values.tasks ?? String(nodes * TASKS_PER_NODE), TASKS_MIN);
   setFlagsFromString("--expose-gc");
+  // The meter subtracts garbage collection from each turn, but V8 does not report incremental marking steps.
+  setFlagsFromString("--no-incremental-marking");
   const worker = new Worker(new URL("scale-worker.ts", import.meta.url), {
     workerData: { nodes, tasks, rounds: wholeNumber("--rounds", values.rounds, 1) } satisfies ScaleJob,
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB, maxOldGenerationSizeMb: OLD_MB },
