@@ -95,6 +95,11 @@ export class LoadBook {
     this.#order.narrow(filters);
   }
 
+  /** How many nodes all calls of `ranking` have sorted so far. */
+  get nodesSorted(): number {
+    return this.#rankings.nodesSorted;
+  }
+
   /** The result does not change until the next call. */
   ranking(placement: Placement, filters: readonly Filter[]): NodeRanking {
     return this.#rankings.get(placement, filters);

@@ -20,9 +20,14 @@ interface Entry {
 export class RankingCache {
   readonly #loads: ReadonlyMap<string, NodeLoad>;
   readonly #entries = new Map<string, Entry>();
+  #nodesSorted = 0;
 
   constructor(loads: ReadonlyMap<string, NodeLoad>) {
     this.#loads = loads;
+  }
+
+  get nodesSorted(): number {
+    return this.#nodesSorted;
   }
 
   /** Call this when a node is added, changed or removed, or its load changes. */
@@ -36,6 +41,7 @@ export class RankingCache {
     const key = JSON.stringify([placement.strategy, placement.preferences, eligibility.key]);
     const entry = this.#entries.get(key);
     const ranking = (entry && this.#updated(entry)) ?? new NodeRanking(placement, eligibility, this.#loads.values());
+    this.#nodesSorted += ranking === entry?.ranking ? entry.changed.size : this.#loads.size;
     this.#entries.delete(key);
     this.#entries.set(key, { ranking, changed: new Set() });
     const [oldest = ""] = this.#entries.keys();

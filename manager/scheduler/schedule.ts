@@ -70,8 +70,10 @@ export class SchedulePass implements Pass {
       const task = tx.tasks.get(first);
       // A standby is the only task of its group.
       const leaving = task === undefined ? undefined : displacedPredecessor(tx, task);
+      const sortedBefore = this.#book.nodesSorted;
       if (!this.#book.without(leaving, () => this.#place(tx, group, run))) return now;
       this.#groups.clean(group);
+      run.looks += this.#book.nodesSorted - sortedBefore;
       if (run.tasks >= TASKS_MAX || run.looks >= NODE_CHECKS_MAX) break;
     }
     return this.#groups.hasDirty() ? now : null;
