@@ -124,18 +124,20 @@ export class MixedLab {
     const fromMs = systemClock.now();
     await this.replace(node, by);
     const isLong = systemClock.now() - fromMs > RESOLVER_MS;
-    await this.#untilBack(node);
+    await this.#untilBack(node, by);
     if (losesNames || isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
   }
 
   /** Waits until the managers have heard from the node's new daemon and, for a manager, until it is reachable again. */
-  async #untilBack(node: string): Promise<void> {
+  async #untilBack(node: string, by: "earlier" | "current"): Promise<void> {
     const { role } = nodeOf(this.lab.lab, node);
     const wanted = this.lab.lab.nodes.filter((each) => each.role === "manager").length;
     this.lab.entryNode = role === "manager" ? node : "m1";
     await this.lab.until((view) => {
       const found = view.node(node);
-      return found?.status.state === NodeStatus_State.READY ? true : undefined;
+      // A node stays ready during a restart. Only its version shows that the new daemon has registered.
+      const runs = found?.description.engineVersion === this.from.version ? "earlier" : "current";
+      return found?.status.state === NodeStatus_State.READY && runs === by ? true : undefined;
     });
     await eventually(
       async () => {
