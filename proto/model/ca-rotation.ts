@@ -74,6 +74,12 @@ export function hasCaughtUp({ certificate }: Pick<Node, "certificate">, rootCa: 
   return certificate?.issuerDigest === issuerDigest && certificate.rootDigests.join() === rootDigests.join();
 }
 
+/** Whether the node still trusts a root that is being replaced. */
+export function needsRotation(node: Pick<Node, "certificate">, rootCa: RootCa | undefined): boolean {
+  if (rootCa?.rotation === undefined) return false;
+  return rootCa.rotation.phase !== Phase.RETIRE || !hasCaughtUp(node, rootCa);
+}
+
 /** Throws FailedPrecondition if an update did not act on its request, because a leader before 0.3.0 ignores it. */
 export function checkRotationAccepted(
   { caCertPem }: RootRotationRequest,

@@ -8,7 +8,7 @@ import { dockerHost } from "../cluster/support/python-sdk.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";
 
-const lab = await openTestLab({ name: "dca", workers: 0 });
+const lab = await openTestLab({ name: "dca", workers: 1 });
 const { stateDir } = labNodePaths(lab.lab.name, "m1");
 
 async function docker(...words: readonly string[]): Promise<string> {
@@ -43,4 +43,19 @@ test("docker rotates to a supplied root, and doing so again changes nothing", as
   const token = await docker("swarm", "join-token", "-q", "worker");
   await docker("swarm", "ca", "--rotate", "--ca-cert", cert, "--ca-key", key);
   assert.equal(await docker("swarm", "join-token", "-q", "worker"), token);
+});
+
+test("both CLIs show that nodes need rotation while an offline node holds it up", async () => {
+  const words = ["node", "ls", "--format", "{{.Hostname}} {{.TLSStatus}}"];
+  const expectStatus = async (status: string): Promise<void> => {
+    assert.equal(await docker(...words), `m1 ${status}\nw1 ${status}\n`);
+    assert.equal(await lab.run(...words), `m1 ${status}\nw1 ${status}\n`);
+  };
+  await expectStatus("Ready");
+  await lab.kill("w1");
+  await lab.run("swarm", "ca", "--rotate", "--detach");
+  await expectStatus("Needs Rotation");
+  await lab.start("w1");
+  await lab.run("swarm", "ca", "--rotate");
+  await expectStatus("Ready");
 });

@@ -36,12 +36,15 @@ export async function listNodes(
   // Lets the request go out, so that the daemon works while the other client loads.
   await new Promise(setImmediate);
   const control = await context.control();
-  const { nodes, programPorts, warnings } = await collectPages(control.listNodes({ filters }, { signal }));
+  const { needsRotationIds, nodes, programPorts, warnings } = await collectPages(
+    control.listNodes({ filters }, { signal }),
+  );
   const info = await self;
+  const needsRotation = new Set(needsRotationIds);
   const rows = nodes
     .map(normalizeNode)
     .sort((a, b) => (a.description.hostname < b.description.hostname ? -1 : 1))
-    .map((node) => nodeRow(node, info.nodeId));
+    .map((node) => nodeRow(node, info.nodeId, needsRotation.has(node.id)));
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
   for (const warning of [...warnings, ...fullDisks(nodes.map(normalizeNode))]) warn(context, `WARNING: ${warning}`);
   warnOfPortConflicts(context, programPorts);
@@ -55,7 +58,8 @@ function fullDisks(nodes: readonly NormalizedNode[]): readonly string[] {
   ];
 }
 
-function nodeRow(node: NormalizedNode, selfId: string): Row {
+function nodeRow(node: NormalizedNode, selfId: string, needsRotation: boolean): Row {
+  const tlsStatus = needsRotation ? "Needs Rotation" : "Ready";
   return {
     ID: node.id,
     Self: node.id === selfId,
@@ -63,8 +67,7 @@ function nodeRow(node: NormalizedNode, selfId: string): Row {
     Status: isDegraded(node.status) ? "Degraded" : capitalize(nodeStateName(node.status.state)),
     Availability: capitalize(availabilityName(node.spec.availability)),
     ManagerStatus: managerStatusName(node.managerStatus),
-    // The cluster's root certificate is never rotated, so every node certificate has the current root.
-    TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : "Ready",
+    TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : tlsStatus,
     EngineVersion: node.description.engineVersion,
     Labels: labelTexts(node.spec.labels).join(","),
     Address: node.status.addr,

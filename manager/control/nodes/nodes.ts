@@ -12,7 +12,7 @@ import type {
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole, type NodeSpec } from "../../../proto/gen/specs.ts";
-import { HELD_KEY_ADVICE, trustedRoots } from "../../../proto/model/ca-rotation.ts";
+import { HELD_KEY_ADVICE, needsRotation, trustedRoots } from "../../../proto/model/ca-rotation.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -70,8 +70,10 @@ export function* listNodes(
     ...health.warnings,
   ];
   let ports = reported === undefined ? [] : [...portConflicts(store.view(), reported())];
+  const rootCa = store.view().clusters.all()[0]?.rootCa;
   for (const page of paginate(shown, Node)) {
-    yield { nodes: [...page], warnings: rest, programPorts: ports };
+    const needsRotationIds = page.filter((node) => needsRotation(node, rootCa)).map(({ id }) => id);
+    yield { nodes: [...page], warnings: rest, programPorts: ports, needsRotationIds };
     rest = [];
     ports = [];
   }

@@ -33,7 +33,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   getCurrentUser: () => (user) => user,
   getNode: () => node,
   listNodes: () =>
-    maskOf<Control.ListNodesResponse>()(["warnings"], {
+    maskOf<Control.ListNodesResponse>()(["warnings", "needsRotationIds"], {
       nodes: each(node),
       programPorts: each(maskOf<Control.ProgramPort>()(["serviceId", "serviceName", "port", "nodes"], {})),
     }),

@@ -142,7 +142,6 @@ function ipamJson(ipam: readonly IpamConfig[]): Json {
   return compact({ Driver: { Name: "default" }, Configs: configs });
 }
 
-/** `tlsInfo` is the same for every node, because the cluster's root certificate never changes. */
 export function apiNodeJson(node: NormalizedNode, tlsInfo: Json): Json {
   const drivers = (node.description.volumeSupport?.drivers ?? []).map((Name) => ({ Type: "Volume", Name }));
   return mergeJson(nodeJson(node), {

@@ -113,6 +113,7 @@ test("an empty list is one page, and an invalid filter is rejected before any pa
       nodes: [],
       warnings: [],
       programPorts: [],
+      needsRotationIds: [],
     });
     const unknown = { filters: [{ key: "service", values: ["nobody"] }] };
     await assert.rejects(collectPages(control.listTasks(unknown, { signal: never })), { code: "NotFound" });
