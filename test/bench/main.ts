@@ -5,6 +5,7 @@
 import { readdirSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import { benchAgainst } from "./support/against.ts";
+import { interruptible } from "./support/interrupt.ts";
 import type { BenchRow } from "./support/row.ts";
 
 /** The named export of every benchmark. */
@@ -23,10 +24,12 @@ const [name = ""] = command.args;
 const { json, against, rounds } = command.opts<{ json?: boolean; against?: string; rounds: number }>();
 if (!names.includes(name)) command.error(`no benchmark "${name}"; there are ${names.join(", ")}`);
 const { bench, parts = [name] } = (await import(`./${name}.ts`)) as { bench: Bench; parts?: readonly string[] };
-const rows =
+const timeout = AbortSignal.timeout(3_600_000);
+const rows = await interruptible((signal) =>
   against === undefined
-    ? await bench(AbortSignal.timeout(3_600_000))
-    : await benchAgainst({ parts, commit: against, rounds });
+    ? bench(AbortSignal.any([signal, timeout]))
+    : benchAgainst({ parts, commit: against, rounds }, signal),
+);
 const unmeasured = rows.filter((row) => row.runs < 1 || !Number.isFinite(row.ours) || !Number.isFinite(row.peer ?? 0));
 if (rows.length === 0 || unmeasured.length > 0)
   command.error(`${name} has not measured ${unmeasured.map((row) => row.what).join(", ") || "anything"}`);

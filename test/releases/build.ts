@@ -5,7 +5,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { type Ran, runProgram } from "../cluster/support/program.ts";
+import { type Ran, type RunOptions, runProgram } from "../cluster/support/program.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
 
@@ -77,9 +77,17 @@ function git(...words: readonly string[]): Promise<Ran> {
 }
 
 /** Runs a command with the tools of the checkout in `cwd`, and returns its output. Throws if it fails. */
-export async function runIn(cwd: string, words: readonly string[], timeoutMs = STEP_MS_MAX): Promise<string> {
+export async function runIn(
+  cwd: string,
+  words: readonly string[],
+  limits: Pick<RunOptions, "signal" | "timeoutMs"> = {},
+): Promise<string> {
   const path = [join(cwd, "node_modules/.bin"), dirname(process.execPath), process.env["PATH"] ?? ""].join(":");
-  const ran = await runProgram(["env", "-C", cwd, ...words], { env: { PATH: path }, timeoutMs });
+  const ran = await runProgram(["env", "-C", cwd, ...words], {
+    env: { PATH: path },
+    timeoutMs: STEP_MS_MAX,
+    ...limits,
+  });
   if (ran.code !== 0) throw new Error(`${words.join(" ")} failed in ${cwd}:\n${ran.stdout}${ran.stderr}`);
   return ran.stdout;
 }

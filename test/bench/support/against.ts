@@ -13,12 +13,16 @@ import type { BenchRow } from "./row.ts";
 const RUN_MS_MAX = 3_700_000;
 
 /** Each of the `parts` is a benchmark. They alternate separately, so that the compared runs are close in time. */
-export async function benchAgainst(options: {
-  readonly parts: readonly string[];
-  readonly commit: string;
-  readonly rounds: number;
-}): Promise<readonly BenchRow[]> {
+export async function benchAgainst(
+  options: {
+    readonly parts: readonly string[];
+    readonly commit: string;
+    readonly rounds: number;
+  },
+  signal: AbortSignal,
+): Promise<readonly BenchRow[]> {
   const { parts, commit, rounds } = options;
+  const limits = { signal, timeoutMs: RUN_MS_MAX };
   const id = await resolveCommit(commit);
   const checkout = await mkdtemp(join(tmpdir(), "tsswarm-bench-"));
   try {
@@ -26,12 +30,12 @@ export async function benchAgainst(options: {
     const missing = parts.find((part) => !existsSync(join(checkout, "test/bench", `${part}.ts`)));
     if (missing !== undefined) throw new Error(`${commit} has no benchmark "${missing}"`);
     console.error(`building ${commit}`);
-    await runIn(checkout, ["npm", "run", "prebench"], RUN_MS_MAX);
+    await runIn(checkout, ["npm", "run", "prebench"], limits);
     const rows: BenchRow[] = [];
     for (const part of parts) {
       const runOf = (root: string) => async (): Promise<readonly BenchRow[]> => {
         console.error(`running ${part} of ${root === ROOT ? "this checkout" : commit}`);
-        const output = await runIn(root, ["node", "test/bench/main.ts", part, "--json"], RUN_MS_MAX);
+        const output = await runIn(root, ["node", "test/bench/main.ts", part, "--json"], limits);
         return (JSON.parse(output.trimEnd().split("\n").at(-1) ?? "") as { rows: readonly BenchRow[] }).rows;
       };
       rows.push(...(await compareRounds({ ours: runOf(ROOT), other: runOf(checkout), otherName: commit, rounds })));

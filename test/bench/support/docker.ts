@@ -59,8 +59,7 @@ export class Docker {
       return await body(docker);
     } finally {
       const ended = new Promise((resolve) => docker.#daemon.once("exit", resolve));
-      docker.#daemon.kill("SIGTERM");
-      if (docker.#daemon.exitCode === null) await ended;
+      if (docker.#daemon.kill("SIGTERM")) await ended;
       await openCgroups().removeTree(CGROUP_PARENT, AbortSignal.timeout(READY_WITHIN_MS));
       rmSync(docker.#folder, { recursive: true, force: true });
     }

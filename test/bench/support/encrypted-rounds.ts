@@ -7,13 +7,13 @@ import type { BenchRow } from "./row.ts";
 import { stopIperf, throughputRounds, throughputRow } from "./throughput.ts";
 import { WireguardLayout } from "./wireguard-layout.ts";
 
-async function run(dir: string): Promise<readonly BenchRow[]> {
+async function run(dir: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
   const lab = await OverlayLab.start(dir, ENCRYPTED);
   const layout = new WireguardLayout(lab);
   try {
     for (const index of [0, 1]) receiveOn(lab.node(index).host, { device: "eth0", cpu: index });
     const encrypted = await overlayPair(lab, ENCRYPTED);
-    const samples = await throughputRounds({ encrypted, byHand: await layout.pairLike(encrypted) });
+    const samples = await throughputRounds({ encrypted, byHand: await layout.pairLike(encrypted) }, signal);
     const peerName = `vxlan, wireguard (${layout.implementation})`;
     return [
       throughputRow(samples, {

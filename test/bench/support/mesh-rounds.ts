@@ -86,7 +86,7 @@ RULES`,
   }
 }
 
-async function run(dir: string): Promise<readonly BenchRow[]> {
+async function run(dir: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
   const lab = await MeshLab.start({ nodes: 3, dir: join(dir, "mesh") });
   const peer = await MeshLab.start({ nodes: 3, dir: join(dir, "snat"), beside: lab });
   try {
@@ -106,12 +106,16 @@ async function run(dir: string): Promise<readonly BenchRow[]> {
     await serve(dir, task.peer, TARGET_PORT);
     await serve(dir, own.node(1).host, DIRECT_PORT);
     try {
-      return await rounds(lab.client, [
-        { name: "direct", url: `http://${own.node(1).address.v4}:${DIRECT_PORT}/` },
-        { name: "entry", url: `http://${own.node(1).address.v4}:${PORT}/` },
-        { name: "mesh", url: `http://${lab.node(1).address.v4}:${PORT}/` },
-        { name: "snat", url: `http://${peer.node(1).address.v4}:${PORT}/` },
-      ]);
+      return await rounds(
+        lab.client,
+        [
+          { name: "direct", url: `http://${own.node(1).address.v4}:${DIRECT_PORT}/` },
+          { name: "entry", url: `http://${own.node(1).address.v4}:${PORT}/` },
+          { name: "mesh", url: `http://${lab.node(1).address.v4}:${PORT}/` },
+          { name: "snat", url: `http://${peer.node(1).address.v4}:${PORT}/` },
+        ],
+        signal,
+      );
     } finally {
       await own.stop();
     }
@@ -122,13 +126,18 @@ async function run(dir: string): Promise<readonly BenchRow[]> {
   }
 }
 
-async function rounds(client: { readonly pid: number }, ways: readonly Way[]): Promise<readonly BenchRow[]> {
+async function rounds(
+  client: { readonly pid: number },
+  ways: readonly Way[],
+  signal: AbortSignal,
+): Promise<readonly BenchRow[]> {
   const rows: BenchRow[] = [];
   for (const kind of Object.keys(KINDS) as Kind[]) {
     const samples = new Map(ways.map(({ name }) => [name, [] as number[]]));
     for (let round = -1; round < ROUNDS; round += 1) {
       // Compared variants run back to back, in reverse order every other round.
       for (const way of round % 2 === 0 ? ways : ways.toReversed()) {
+        signal.throwIfAborted();
         const value = await measure(client, way, kind);
         if (round >= 0) samples.get(way.name)?.push(value);
       }

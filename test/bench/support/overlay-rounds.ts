@@ -10,7 +10,7 @@ import { stopIperf, throughputRounds, throughputRow } from "./throughput.ts";
 
 const BARE: typeof DIRECT = { ...DIRECT, id: "bare", name: "bare", vni: 5_001, subnets: ["10.63.0.0/24"] };
 
-async function run(dir: string): Promise<readonly BenchRow[]> {
+async function run(dir: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
   const peers: MeshPeer[] = [];
   const lab = await OverlayLab.start(dir, APP, BARE);
   try {
@@ -21,7 +21,7 @@ async function run(dir: string): Promise<readonly BenchRow[]> {
       plain: await plainPair(lab, peers),
       direct: await overlayPair(lab, BARE),
     };
-    const samples = await throughputRounds(ways);
+    const samples = await throughputRounds(ways, signal);
     return [
       { what: "overlay tcp to docker layout", ours: "overlay", peer: "docker", peerName: "veth, bridge, vxlan" },
       { what: "overlay tcp to plain veth and bridge", ours: "overlay", peer: "plain", peerName: "veth, bridge" },

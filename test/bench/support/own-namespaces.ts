@@ -5,14 +5,18 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { terminateOnAbort } from "../../cluster/support/program.ts";
+import { interruptible } from "./interrupt.ts";
 import type { BenchRow } from "./row.ts";
 
 /** `program` is a file in this directory. */
 export async function inOwnNamespaces(program: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
   const child = spawn("unshare", ["-n", "-m", process.execPath, join(import.meta.dirname, program)], {
     stdio: ["ignore", "pipe", "inherit"],
-    signal,
+    // Keeps Ctrl-C from the processes that the program needs for its cleanup.
+    detached: true,
   });
+  terminateOnAbort(child, signal);
   let output = "";
   child.stdout.on("data", (data: Buffer) => (output += data.toString()));
   const [code] = (await once(child, "close")) as [number | null];
@@ -21,12 +25,16 @@ export async function inOwnNamespaces(program: string, signal: AbortSignal): Pro
 }
 
 /** The program's side: measures in a temporary directory, prints the rows and exits. */
-export async function printRows(measure: (dir: string) => Promise<readonly BenchRow[]>): Promise<never> {
-  const dir = mkdtempSync(join(tmpdir(), "tsswarm-bench-"));
-  try {
-    process.stdout.write(JSON.stringify(await measure(dir)));
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+export async function printRows(
+  measure: (dir: string, signal: AbortSignal) => Promise<readonly BenchRow[]>,
+): Promise<never> {
+  await interruptible(async (signal) => {
+    const dir = mkdtempSync(join(tmpdir(), "tsswarm-bench-"));
+    try {
+      process.stdout.write(JSON.stringify(await measure(dir, signal)));
+    } finally {
+      rmSync(dir, { recursive: true, force: true });
+    }
+  });
   process.exit(0);
 }

@@ -36,8 +36,7 @@ export class LoneDaemon {
       return await body(daemon);
     } finally {
       const ended = new Promise((resolve) => daemon.#daemon.once("exit", resolve));
-      daemon.#daemon.kill("SIGTERM");
-      await ended;
+      if (daemon.#daemon.kill("SIGTERM")) await ended;
       rmSync(daemon.#folder, { recursive: true, force: true });
     }
   }

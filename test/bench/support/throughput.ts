@@ -54,12 +54,13 @@ async function iperf(
   return said;
 }
 
-export async function throughputRounds(ways: Readonly<Record<string, Pair>>): Promise<Samples> {
+export async function throughputRounds(ways: Readonly<Record<string, Pair>>, signal: AbortSignal): Promise<Samples> {
   const samples = new Map(Object.keys(ways).map((name) => [name, [] as number[]]));
   const order = Object.entries(ways);
   for (let round = -1; round < ROUNDS; round += 1) {
     // Compared variants run back to back, in reverse order every other round.
     for (const [name, pair] of round % 2 === 0 ? order : order.toReversed()) {
+      signal.throwIfAborted();
       const value = await measure(name, pair);
       if (round >= 0) samples.get(name)?.push(value);
     }

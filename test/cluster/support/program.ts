@@ -1,6 +1,7 @@
 // Runs a program to completion and captures its output.
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { addAbortListener } from "node:events";
 import { BOUND_MS } from "./timeouts.ts";
 
 export interface Ran {
@@ -14,6 +15,14 @@ export interface RunOptions {
   readonly input?: string | undefined;
   /** Defaults to the general timeout of cluster tests. */
   readonly timeoutMs?: number;
+  /** Sends SIGTERM when it aborts. The call still waits for the program, which may need to clean up. */
+  readonly signal?: AbortSignal;
+}
+
+/** Unlike the `signal` option of `spawn`, emits no error, so that the caller goes on waiting for the exit. */
+export function terminateOnAbort(child: ChildProcess, signal: AbortSignal): void {
+  const listener = addAbortListener(signal, () => child.kill("SIGTERM"));
+  child.once("close", () => listener[Symbol.dispose]());
 }
 
 /** A nonzero exit is returned, not thrown. On timeout, kills the program and rejects. */
@@ -26,6 +35,7 @@ export function runProgram(words: readonly string[], options: RunOptions = {}): 
       signal: AbortSignal.timeout(options.timeoutMs ?? BOUND_MS),
       killSignal: "SIGKILL",
     });
+    if (options.signal !== undefined) terminateOnAbort(child, options.signal);
     let stdout = "";
     let stderr = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
