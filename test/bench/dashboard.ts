@@ -37,7 +37,12 @@ export const bench: Bench = (signal) =>
   );
 
 async function firstPage(setup: DashboardCluster): Promise<readonly BenchRow[]> {
-  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-proxy-server"] });
+  const browser = await chromium.launch({
+    executablePath: "/usr/bin/chromium",
+    args: ["--no-proxy-server"],
+    // Playwright would exit the process before the lab is removed.
+    handleSIGINT: false,
+  });
   const rounds: Awaited<ReturnType<typeof openOverview>>[] = [];
   try {
     for (let round = 0; round < ROUNDS; round += 1) rounds.push(await openOverview(setup, browser));
@@ -85,8 +90,8 @@ async function openOverview(
     await page.reload({ waitUntil: "commit" });
     return { coldMs, warmMs: await usable(), bytes };
   } finally {
-    await page.close();
     child.kill();
+    await page.close();
   }
 }
 

@@ -6,6 +6,7 @@ import { type Lab, nodeOf, labNodePaths, planLab } from "../../../deploy/lab/lab
 import { cutNode, healNode } from "../../../deploy/lab/network.ts";
 import { BIN_DIR, daemonPid, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
+import { abortable } from "../../../proto/base/abort.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -23,9 +24,11 @@ export class BenchLab {
   readonly lab: Lab;
   readonly #channel: RpcChannel;
   readonly #control: Client<typeof ControlService>;
+  readonly #signal: AbortSignal;
 
-  private constructor(lab: Lab) {
+  private constructor(lab: Lab, signal: AbortSignal) {
     this.lab = lab;
+    this.#signal = signal;
     this.#channel = unixChannel(labNodePaths(lab.name, "m1").socket);
     this.#control = createClient(ControlService, this.#channel);
   }
@@ -46,7 +49,7 @@ export class BenchLab {
     const plan = planLab({ name: `b${process.pid}-${name}`, managers, workers, metrics, nowMs: systemClock.now() });
     const lab = { ...plan, daemonFlags };
     await labUp(lab, signal);
-    const bench = new BenchLab(lab);
+    const bench = new BenchLab(lab, signal);
     try {
       return await body(bench);
     } finally {
@@ -120,7 +123,7 @@ export class BenchLab {
 
   /** Watches the cluster until `pick` returns a value. */
   until<T>(pick: (view: ClusterView) => T | undefined): Promise<T> {
-    return untilView(this.#control, pick);
+    return abortable(untilView(this.#control, pick), this.#signal);
   }
 
   /** Simulates a power loss: all the node's processes stop and its link goes silent. */
