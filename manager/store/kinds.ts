@@ -121,6 +121,10 @@ interface Types {
       readonly byState: string;
       /** Omits services that are being removed. A wildcard is a key like any other. */
       readonly byRouteHost: string;
+      /** By name, ignoring case. Omits services without networks. */
+      readonly byDnsName: string;
+      /** By the networks on which the service has virtual IPs. */
+      readonly byNetwork: string;
     };
   };
   readonly task: {
@@ -284,6 +288,16 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
         keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : routesOf(spec).flatMap(({ hosts }) => hosts)),
         isSame: (a, { b }) => a.spec.routes === b.spec.routes && a.pendingDelete === b.pendingDelete,
         requestedKey: (host) => host,
+      },
+      byDnsName: {
+        keyOf: ({ spec }) => (spec.task.networks.length === 0 ? [] : [spec.name.toLowerCase()]),
+        isSame: (a, { b }) => a.spec === b.spec,
+        requestedKey: (name) => name.toLowerCase(),
+      },
+      byNetwork: {
+        keyOf: ({ endpoint }) => endpoint?.virtualAddresses.map(({ networkId }) => networkId) ?? [],
+        isSame: (a, { b }) => a.endpoint === b.endpoint,
+        requestedKey: (networkId) => networkId,
       },
     },
     secrets: {},

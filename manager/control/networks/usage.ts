@@ -46,9 +46,7 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;
   if (task !== undefined) return `task ${task.name} (${task.id}), which has not stopped yet`;
   // A service holds its virtual IP until the allocator releases it.
-  const holder = view.services
-    .all()
-    .find(({ endpoint }) => endpoint?.virtualAddresses.some((each) => each.networkId === networkId) === true);
+  const [holder] = view.services.byNetwork(networkId);
   return holder === undefined ? undefined : `service ${holder.spec.name}, which still has an address there`;
 }
 
@@ -65,7 +63,7 @@ export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
     ...networkTasks(view, network.id).flatMap((task) => task.addresses),
     ...(network.spec.ingress ? view.nodes.all().flatMap((node) => node.ingressAddresses) : []),
   ];
-  for (const { endpoint } of view.services.all())
+  for (const { endpoint } of view.services.byNetwork(network.id))
     for (const { address, networkId } of endpoint?.virtualAddresses ?? [])
       if (networkId === network.id) addresses.push(address);
   return network.ipam.map((config) => {

@@ -25,9 +25,8 @@ export function checkDnsNames(view: ReadTx, id: string, spec: NormalizedServiceS
       "name",
       `service ${name} cannot join network ${networkName(view, first)}: the DNS name ${name} is reserved for the tasks of service ${name.replace(OF_TASKS, "")}; choose a name that does not begin with "tasks."`,
     );
-  const folded = name.toLowerCase();
-  for (const other of view.services.all()) {
-    if (other.id === id || other.pendingDelete || other.spec.name.toLowerCase() !== folded) continue;
+  for (const other of view.services.byDnsName(name)) {
+    if (other.id === id || other.pendingDelete) continue;
     const shared = other.spec.task.networks.find(({ target }) => joined.has(target));
     if (shared !== undefined)
       throw new SwarmError(

@@ -293,3 +293,18 @@ test("allocates subnets from the cluster's custom pools", async () => {
   });
   assert.deepEqual(subnets, ["10.40.0.0/23", "10.40.2.0/23", "10.50.0.0/24"]);
 });
+
+test("counts each virtual IP of a dual-stack service once, until it is released", async () => {
+  const { control, store } = await set();
+  const { network } = await control.createNetwork({ spec: spec("app", { ipv6: true }) }, LOCAL);
+  const { id } = await create(control, "web", { places: [{ target: "app" }] });
+  const usedWith = async (...addresses: string[]) => {
+    const virtualAddresses = addresses.map((address) => ({ address, networkId: network?.id ?? assert.fail() }));
+    await store.update((tx) => {
+      tx.services.update({ ...(tx.services.get(id) ?? assert.fail()), endpoint: { ports: [], virtualAddresses } });
+    });
+    return (await control.getNetwork({ ref: "app" }, LOCAL)).use.map(({ used }) => used);
+  };
+  assert.deepEqual(await usedWith("10.0.0.2/16", "fd00:100:80:1::2/64"), [1, 1]);
+  assert.deepEqual(await usedWith(), [0, 0]);
+});

@@ -204,6 +204,7 @@ test("rejects colliding DNS names on a network, but a service keeps one that it 
   const clash = /^service FOO cannot join network app: its name conflicts with service foo, /;
   await assert.rejects(create(control, "FOO", on("app")), refusal("AlreadyExists", clash));
   const apart = await create(control, "FOO", on("back"));
+  await assert.rejects(create(control, "Foo", on("back")), refusal("AlreadyExists", /conflicts with service FOO, /));
   const update = async ({ id, meta }: typeof foo, name: string, asked: ServiceNetworking): Promise<typeof foo> => {
     const { service } = await control.updateService({ id, version: meta?.version ?? 0, spec: web(name, asked) }, LOCAL);
     return service ?? assert.fail(name);
