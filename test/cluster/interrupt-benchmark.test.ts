@@ -29,7 +29,8 @@ for (const { signal, code, isStarting } of [
       if (remaining !== undefined) await labDown(remaining, bound());
     });
     const lab = await eventually(findLab);
-    await eventually(() => (isStarting ? daemonPid(lab, "m1") : leftovers(lab)[0]));
+    await eventually(() => daemonPid(lab, "m1"));
+    if (!isStarting) await eventually(() => leftovers(lab)[0]);
 
     bench.kill(signal);
     await exited;
