@@ -170,20 +170,31 @@ export async function saveLab(lab: Lab): Promise<void> {
 
 /** Throws NotFound if the lab does not exist. */
 export async function readLab(name: string): Promise<Lab> {
-  const file = join(labDir(name), "lab.json");
-  if (!existsSync(file)) {
+  const lab = await findLab(name);
+  if (lab === undefined) {
     throw new SwarmError(
       "NotFound",
       `lab "${name}" not found; create it with 'tsswarm lab up', or see 'tsswarm lab ls'`,
     );
   }
-  return JSON.parse(await readFile(file, "utf8")) as Lab;
+  return lab;
 }
 
 export async function listLabs(): Promise<readonly Lab[]> {
-  if (!existsSync(STATE_ROOT)) return [];
-  const names = (await readdir(STATE_ROOT)).filter((name) => existsSync(join(labDir(name), "lab.json"))).sort();
-  return Promise.all(names.map(readLab));
+  const names = (await readdir(STATE_ROOT).catch(ignoreMissing)) ?? [];
+  return (await Promise.all(names.sort().map(findLab))).filter((lab) => lab !== undefined);
+}
+
+async function findLab(name: string): Promise<Lab | undefined> {
+  const file = join(labDir(name), "lab.json");
+  const text = existsSync(file) ? await readFile(file, "utf8").catch(ignoreMissing) : undefined;
+  return text === undefined ? undefined : (JSON.parse(text) as Lab);
+}
+
+/** Another command may remove a lab at any time, and the parent directory with the last one. */
+function ignoreMissing(error: unknown): undefined {
+  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  return undefined;
 }
 
 /** Throws NotFound with a list of the lab's nodes. */
