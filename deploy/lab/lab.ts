@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
@@ -180,21 +181,16 @@ export async function readLab(name: string): Promise<Lab> {
   return lab;
 }
 
+/** Another command may remove a lab at any time, and the parent directory with the last one. */
 export async function listLabs(): Promise<readonly Lab[]> {
-  const names = (await readdir(STATE_ROOT).catch(ignoreMissing)) ?? [];
+  const names = (await readdir(STATE_ROOT).catch(unlessMissing)) ?? [];
   return (await Promise.all(names.sort().map(findLab))).filter((lab) => lab !== undefined);
 }
 
 async function findLab(name: string): Promise<Lab | undefined> {
   const file = join(labDir(name), "lab.json");
-  const text = existsSync(file) ? await readFile(file, "utf8").catch(ignoreMissing) : undefined;
+  const text = existsSync(file) ? await readFile(file, "utf8").catch(unlessMissing) : undefined;
   return text === undefined ? undefined : (JSON.parse(text) as Lab);
-}
-
-/** Another command may remove a lab at any time, and the parent directory with the last one. */
-function ignoreMissing(error: unknown): undefined {
-  if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  return undefined;
 }
 
 /** Throws NotFound with a list of the lab's nodes. */

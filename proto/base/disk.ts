@@ -39,3 +39,8 @@ export function diskErrorCode(error: unknown): string {
   const code: unknown = error instanceof Error && "code" in error ? error.code : undefined;
   return typeof code === "string" ? code : "";
 }
+
+/** For `catch`: rethrows every error except that of a missing file. */
+export function unlessMissing(error: unknown): undefined {
+  if (diskErrorCode(error) !== "ENOENT") throw error;
+}

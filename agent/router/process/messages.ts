@@ -4,6 +4,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 
 export const MESSAGES_FILE = "stderr.log";
 const ALERTS_MAX = 3;
@@ -14,11 +15,11 @@ const SUMMARY = /Error\(s\) found in|Fatal errors found|Some protocols failed to
 /** Returns a function that reads the messages written after this call. */
 export async function followMessages(directory: string): Promise<() => Promise<string>> {
   const path = join(directory, MESSAGES_FILE);
-  const before = await stat(path).catch(ifMissing(undefined));
-  const read = (file: string, start: number): Promise<string> =>
-    text(createReadStream(file, { start })).catch(ifMissing(""));
+  const before = await stat(path).catch(unlessMissing);
+  const read = async (file: string, start: number): Promise<string> =>
+    (await text(createReadStream(file, { start })).catch(unlessMissing)) ?? "";
   return async () => {
-    const now = await stat(path).catch(ifMissing(undefined));
+    const now = await stat(path).catch(unlessMissing);
     if (before === undefined || now?.ino === before.ino) return read(path, before?.size ?? 0);
     return (await read(`${path}.1`, before.size)) + (await read(path, 0));
   };
@@ -35,11 +36,4 @@ export function reasonIn(messages: string): string | undefined {
     .map(([, alert = ""]) => alert.slice(0, ALERT_LENGTH_MAX).replace(/[.\s]+$/, ""))
     .filter((alert) => !SUMMARY.test(alert));
   return alerts.length === 0 ? undefined : [...new Set(alerts)].slice(0, ALERTS_MAX).join("; ");
-}
-
-function ifMissing<T>(value: T): (error: unknown) => T {
-  return (error) => {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return value;
-    throw error;
-  };
 }

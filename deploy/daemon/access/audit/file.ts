@@ -2,7 +2,7 @@
 
 import { mkdir, open, readFile, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { diskErrorCode } from "../../../../proto/base/disk.ts";
+import { unlessMissing } from "../../../../proto/base/disk.ts";
 import { AuditEntry } from "../../../../proto/gen/audit.ts";
 
 export class AuditFile {
@@ -45,10 +45,6 @@ export class AuditFile {
     this.#last = result.catch(() => undefined);
     return result;
   }
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (diskErrorCode(error) !== "ENOENT") throw error;
 }
 
 function parseLine(line: string): readonly AuditEntry[] {
