@@ -59,7 +59,8 @@ async function build(id: string, folder: string): Promise<void> {
   await runIn(folder, ["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"]);
   await runIn(folder, ["sh", "proto/generate.sh"]);
   await runIn(folder, ["make", "-s", "-C", "native"]);
-  await runIn(folder, [process.execPath, "deploy/bundle.mjs"]);
+  const bundler = existsSync(join(folder, "deploy/bundle.mjs")) ? "deploy/bundle.mjs" : "deploy/packaging/bundle.mjs";
+  await runIn(folder, [process.execPath, bundler]);
   await keepNode(join(folder, "node_modules"));
 }
 
