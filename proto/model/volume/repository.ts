@@ -7,6 +7,8 @@ import type { BackupRepository, BackupRetention } from "../../gen/backup-specs.t
 export interface StoredBackup {
   /** restic's full snapshot ID. */
   readonly id: string;
+  /** The latest check found that some of its data is missing or corrupt. */
+  readonly isDamaged?: boolean;
   readonly kind: "cluster" | "volume";
   readonly createdAtMs: number;
   /** The volume's name, or "" for the cluster's state. */
