@@ -1,32 +1,26 @@
 // The restore job: extracts a backup into a staged copy, which the leader then activates.
 
-import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
-import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { preconditionError } from "../../../proto/base/errors.ts";
-import { printBytes } from "../../../proto/base/units.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
-import { sizedOptions } from "../../../proto/model/volume/sized.ts";
-import type { SizedVolumes } from "../btrfs/sized-volumes.ts";
-import { DATA } from "../record.ts";
 import { checkStack } from "../request.ts";
 import { LONG, type Restic, SHORT } from "../restic/restic.ts";
 import { type Remote, findBackup } from "../restic/snapshots.ts";
-import type { JobHandler, JobRun, VolumeCopies, VolumeStaging } from "../types.ts";
+import type { JobHandler, JobResult, JobRun, VolumeCopies } from "../types.ts";
 import { remoteOf } from "./back-up.ts";
 import { countContents } from "./contents.ts";
+import { digHoles } from "./holes.ts";
 import { FILES_DIR, MANIFEST_BYTES_MAX, MANIFEST_FILE, type Manifest } from "./manifest.ts";
 import { damaged, parseManifest, restoredVolume } from "./manifest.ts";
+import { type RoomDeps, fillStaged } from "./room.ts";
 
 /** `restore --sparse` exists from restic 0.15. */
 const SPARSE_SINCE_MINOR = 15;
 
-export interface RestoreDeps {
+export interface RestoreDeps extends RoomDeps {
   readonly restic: Restic;
   readonly copies: Pick<VolumeCopies, "checkReplaceable" | "locked">;
-  readonly staging: VolumeStaging;
-  readonly sized: () => Promise<Pick<SizedVolumes, "emptyStaged">>;
 }
 
 export function restoreHandler(deps: RestoreDeps): JobHandler {
@@ -36,45 +30,53 @@ export function restoreHandler(deps: RestoreDeps): JobHandler {
       const { job, signal } = run;
       assert(job.work?.$case === "restore", "the restore handler gets only restore jobs");
       const work = job.work.value;
-      const remote = remoteOf(deps.restic, run);
       // After a restart, the leader may already be activating it.
       if (await staging.isComplete(work.stagedId)) return {};
       const existing = await copies.locked(job.volume, ({ volume }) => Promise.resolve(volume), signal);
       if (existing !== undefined && work.stack !== "") checkStack(existing.record, work.stack);
       await copies.checkReplaceable(job.volume, { lineage: "", overwrite: work.overwrite });
-      const backup = await findBackup(remote, work.snapshotId, signal);
-      if (backup.kind !== "volume")
-        throw preconditionError(
-          `backup ${backup.id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`,
-        );
-      const manifest = await readManifest(remote, backup, signal);
-      const sparse = await writesHoles(remote, signal);
-      const needBytes = sparse ? manifest.allocatedBytes : Math.max(manifest.allocatedBytes, backup.sizeBytes);
-      const template = restoredVolume(job.volume, manifest, work);
-      const capacityBytes = sizedOptions(template.options)?.capacityBytes;
-      if (capacityBytes !== undefined && needBytes > capacityBytes)
-        throw preconditionError(
-          `the backup needs ${printBytes(needBytes)}, but volume ${job.volume} has size ${printBytes(capacityBytes)}; raise the size in the service's mount`,
-        );
-      const staged = await staging.staged(work.stagedId, template);
-      const sized = capacityBytes === undefined ? undefined : await deps.sized();
-      const dir = await (sized === undefined ? emptied(join(staged.path, DATA)) : sized.emptyStaged(staged, signal));
-      if (sized === undefined) await staging.checkSpace(needBytes, `volume ${job.volume}`);
-      await extract(remote, { backup, dir, sparse }, run);
-      await syncFileSystem(dir, signal);
+      const { result } = await download(deps, run, work);
       await staging.complete(work.stagedId);
-      const lostHoles = !sparse && backup.sizeBytes > manifest.allocatedBytes;
-      const warnings = lostHoles ? ["sparse files now take their full size: restic 0.15 or later keeps holes"] : [];
-      return { doneBytes: backup.sizeBytes, totalBytes: backup.sizeBytes, snapshotId: backup.id, warnings };
+      return result;
     },
   };
 }
 
-/** Removes what an interrupted attempt left. */
-async function emptied(dir: string): Promise<string> {
-  await removeLargeTree(dir);
-  await mkdir(dir);
-  return dir;
+/** Fills the staged copy from the start, and leaves it incomplete. `dir` has the files. */
+export async function download(
+  deps: Omit<RestoreDeps, "copies">,
+  run: JobRun,
+  work: RestoreWork,
+): Promise<{ readonly dir: string; readonly result: JobResult }> {
+  const { job, signal } = run;
+  const remote = remoteOf(deps.restic, run);
+  const backup = await findBackup(remote, work.snapshotId, signal);
+  const { entries, id, sizeBytes } = backup;
+  if (backup.kind !== "volume")
+    throw preconditionError(`backup ${id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`);
+  const manifest = await readManifest(remote, backup, signal);
+  const sparse = await writesHoles(remote, signal);
+  const fillsHoles = !sparse && sizeBytes > manifest.allocatedBytes;
+  const fill = async (dir: string): Promise<"done" | "full"> => {
+    try {
+      await extract(remote, { backup, dir, sparse }, run);
+    } catch (error) {
+      // A restore writes nothing to the repository, so the disk is this node's.
+      if (isSwarmError(error, "ResourceExhausted")) return "full";
+      throw error;
+    }
+    if (fillsHoles) await digHoles(dir, signal);
+    return "done";
+  };
+  const template = restoredVolume(job.volume, manifest, work);
+  const needBytes = fillsHoles ? sizeBytes : manifest.allocatedBytes;
+  const filling = { stagedId: work.stagedId, template, needBytes, worstBytes: sizeBytes, entries, fill };
+  const { dir, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
+    if (!fillsHoles || !isSwarmError(error, "ResourceExhausted")) throw error;
+    const hint = "restic 0.15 or later would need no space for the holes of sparse files";
+    throw new SwarmError(error.code, `${error.message}; ${hint}`, { cause: error });
+  });
+  return { dir, result: { doneBytes: sizeBytes, totalBytes: sizeBytes, snapshotId: id, warnings } };
 }
 
 async function readManifest(remote: Remote, { id }: StoredBackup, signal: AbortSignal): Promise<Manifest> {

@@ -1,0 +1,106 @@
+// Provides the space that a backup is extracted into. The files can need more than the volume they came from had,
+// because a backup records neither shared extents nor compression, and restic 0.14 fills holes.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { printBytes } from "../../../proto/base/units.ts";
+import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { RESIZED_BYTES_MIN } from "../btrfs/image.ts";
+import type { SizedVolumes } from "../btrfs/sized-volumes.ts";
+import { DATA } from "../record.ts";
+import type { StoredVolume, VolumeStaging, VolumeTemplate } from "../types.ts";
+import { countContents } from "./contents.ts";
+
+const STEP_BYTES = 64 * 2 ** 20;
+/** A file's metadata and the rest of its last block. */
+const ENTRY_BYTES = 4_096;
+const MARGIN = 1.1;
+
+export interface RoomDeps {
+  readonly staging: VolumeStaging;
+  readonly sized: () => Promise<Pick<SizedVolumes, "emptyStaged" | "pool">>;
+}
+
+interface Filling {
+  readonly stagedId: string;
+  readonly template: VolumeTemplate;
+  /** The space that the files are expected to take while they are written, and the most that they can. */
+  readonly needBytes: number;
+  readonly worstBytes: number;
+  readonly entries: number;
+  /** Writes the files into an empty directory. */
+  readonly fill: (dir: string) => Promise<"done" | "full">;
+}
+
+interface Filled {
+  readonly dir: string;
+  readonly warnings: readonly string[];
+}
+
+/** Discards what an interrupted attempt left. Throws ResourceExhausted if the node's disk is too small. */
+export async function fillStaged(deps: RoomDeps, filling: Filling, signal: AbortSignal): Promise<Filled> {
+  const { fill, needBytes, stagedId, template } = filling;
+  const capacityBytes = sizedOptions(template.options)?.capacityBytes;
+  if (capacityBytes !== undefined) return fillSized(deps, { ...filling, capacityBytes }, signal);
+  const dir = join((await deps.staging.staged(stagedId, template)).path, DATA);
+  await removeLargeTree(dir);
+  await mkdir(dir);
+  await deps.staging.checkSpace(needBytes, `volume ${template.name}`);
+  if ((await fill(dir)) === "full") throw nodeIsFull(template);
+  await syncFileSystem(dir, signal);
+  return { dir, warnings: [] };
+}
+
+/** Only an attempt shows whether a nearly full volume fits into its own size again. */
+async function fillSized(
+  deps: RoomDeps,
+  {
+    capacityBytes,
+    entries,
+    fill,
+    needBytes,
+    stagedId,
+    template,
+    worstBytes,
+  }: Filling & { readonly capacityBytes: number },
+  signal: AbortSignal,
+): Promise<Filled> {
+  const sized = await deps.sized();
+  const stage = (bytes: number): Promise<StoredVolume> => {
+    const size = bytes === capacityBytes ? {} : { size: sizeOption(bytes) };
+    return deps.staging.staged(stagedId, { ...template, options: { ...template.options, ...size } });
+  };
+  const roomFor = (bytes: number): number =>
+    (Math.ceil((bytes * MARGIN + entries * ENTRY_BYTES) / STEP_BYTES) + 1) * STEP_BYTES;
+  const larger = roomFor(Math.max(needBytes, capacityBytes));
+  const sizes = [...(needBytes < capacityBytes ? [capacityBytes] : []), larger, roomFor(Math.max(larger, worstBytes))];
+  for (const triedBytes of sizes) {
+    const staged = await stage(triedBytes);
+    const dir = await sized.emptyStaged(staged, signal);
+    if ((await fill(dir)) === "full") continue;
+    await syncFileSystem(dir, signal);
+    if (triedBytes === capacityBytes) return { dir, warnings: [] };
+    const fitBytes = Math.max(capacityBytes, roomFor((await countContents(dir, signal)).allocatedBytes));
+    const fileBytes = Math.max(fitBytes, RESIZED_BYTES_MIN);
+    let sizeBytes = Math.min(fitBytes, triedBytes);
+    try {
+      if (fileBytes < triedBytes) await (await sized.pool(staged, signal)).shrink(fileBytes, signal);
+    } catch (error) {
+      if (!isSwarmError(error, "FailedPrecondition", "ResourceExhausted")) throw error;
+      sizeBytes = triedBytes;
+    }
+    await stage(sizeBytes);
+    const grown = `volume ${template.name} now has size ${printBytes(sizeBytes)}, because the restored files do not fit into ${printBytes(capacityBytes)}`;
+    return { dir, warnings: sizeBytes > capacityBytes ? [grown] : [] };
+  }
+  throw nodeIsFull(template);
+}
+
+function nodeIsFull({ name }: VolumeTemplate): SwarmError {
+  return new SwarmError(
+    "ResourceExhausted",
+    `the node ran out of disk space for volume ${name}; free some space on the node, or choose another with --node`,
+  );
+}
