@@ -2,27 +2,15 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ListedBackup, RestoreVolumeRequest, RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
-import { VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
-import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
+import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
-import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
-import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import type { WriteTx } from "../../store/tx.ts";
-import { restoreTargetOf } from "../../volumes/backups/restore-target.ts";
-import { activeRestoreOf, endRestore, whyNotReplaceable } from "../../volumes/backups/restores.ts";
-import { ownersOf } from "../../volumes/backups/users.ts";
-import { checkNoOperation } from "../../volumes/epochs/busy.ts";
-import { createJob } from "../../volumes/jobs.ts";
+import { beginRestore } from "../../volumes/backups/begin-restore.ts";
+import { activeRestoreOf, endRestore } from "../../volumes/backups/restores.ts";
 import { findNode } from "../nodes/nodes.ts";
-import { findDestination } from "./find.ts";
 import { findBackups } from "./list.ts";
 import type { BackupDeps } from "./types.ts";
-
-/** Includes those that ended in the last hour. */
-const RESTORES_MAX = 1_000;
 
 interface Choice {
   readonly backup: ListedBackup;
@@ -47,7 +35,16 @@ export async function restoreVolume(
     throw new SwarmError("FailedPrecondition", backups.length === 0 ? error : `${error}; choose another with --from`);
   const clusterId = deps.store.view().clusters.all()[0]?.id ?? "";
   const { backup, warnings } = backupRef === "" ? newest(backups, { clusterId, volume }) : named(backups, request);
-  const begun = await deps.store.update((tx) => begin(deps, tx, { request: { ...request, target }, backup }));
+  const begun = await deps.store.update((tx) =>
+    beginRestore(tx, {
+      backup,
+      volume: target,
+      overwrite: request.overwrite,
+      node: request.nodeRef === "" ? undefined : findNode(tx, request.nodeRef),
+      newId: () => newId(deps.random),
+      authorize: deps.backupAccess?.requireRestore,
+    }),
+  );
   return { ...begun, warnings: [...warnings, ...begun.warnings] };
 }
 
@@ -97,51 +94,4 @@ function named(all: readonly ListedBackup[], { backupRef, volume }: RestoreVolum
   if (others.some(({ id }) => id !== backup.id))
     throw new SwarmError("InvalidArgument", `backup ${ref} is ambiguous: give more of its ID`);
   return { backup, warnings: [] };
-}
-
-function begin(
-  { backupAccess, random }: BackupDeps,
-  tx: WriteTx,
-  { backup, request }: { readonly backup: ListedBackup; readonly request: RestoreVolumeRequest },
-): RestoreVolumeResponse {
-  const { nodeRef, overwrite, target: volume } = request;
-  checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
-  if (tx.volumeRestores.count() >= RESTORES_MAX)
-    throw new SwarmError("ResourceExhausted", "too many volumes were restored in the last hour");
-  const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
-  const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
-  const { node, services, warnings } = restoreTargetOf(tx, {
-    name: volume,
-    node: nodeRef === "" ? undefined : findNode(tx, nodeRef),
-    isSized: sized !== undefined || backup.capacityBytes > 0,
-  });
-  backupAccess?.requireRestore(tx, { volume, services, nodeId: node.id, stack: backup.stack });
-  const id = newId(random);
-  const { destination: destinationName, id: snapshotId } = backup;
-  const where = { nodeId: node.id, hostname: nodeName(node) };
-  const restore = withMeta(
-    VolumeRestore.create({
-      id,
-      volume,
-      ...where,
-      destinationName,
-      snapshotId,
-      overwrite,
-      services,
-      phaseAtMs: tx.atMs,
-    }),
-  );
-  const refusal = whyNotReplaceable(tx, restore);
-  if (refusal !== undefined) throw new SwarmError("FailedPrecondition", refusal);
-  const stack = backupAccess === undefined ? "" : backup.stack;
-  const mount = sized ?? mounts[0];
-  const label = stack === "" ? mount?.volumeStack : stack;
-  const value = RestoreWork.create({
-    ...{ snapshotId, overwrite, stack, stagedId: id, destinationId: findDestination(tx, destinationName).id },
-    options: sized?.volumeOptions ?? {},
-    labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
-  });
-  tx.volumeRestores.create(restore);
-  createJob(tx, { id: newId(random), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });
-  return { restore, backup, warnings };
 }

@@ -1,0 +1,77 @@
+// Begins the restore of a volume. The restore pass does the rest, so it continues without the caller.
+
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
+import { VolumeRestore } from "../../../proto/gen/backups.ts";
+import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
+import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import type { NewId } from "../../pass.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { checkNoOperation } from "../epochs/busy.ts";
+import { createJob } from "../jobs.ts";
+import { noDestinationText } from "./jobs.ts";
+import { restoreTargetOf } from "./restore-target.ts";
+import { type Replacement, whyNotReplaceable } from "./restores.ts";
+import { ownersOf } from "./users.ts";
+
+/** Includes those that ended in the last hour. */
+const RESTORES_MAX = 1_000;
+
+export interface NewRestore {
+  readonly backup: ListedBackup;
+  /** The volume to write. */
+  readonly volume: string;
+  readonly newId: NewId;
+  readonly node?: NormalizedNode | undefined;
+  readonly overwrite?: boolean;
+  /** For a deployer: throws unless the restore is allowed. The node then also checks the volume's stack. */
+  readonly authorize?: ((view: ReadTx, restore: Replacement & { readonly stack: string }) => void) | undefined;
+}
+
+export interface BegunRestore {
+  readonly restore: VolumeRestore;
+  readonly backup: ListedBackup;
+  readonly warnings: readonly string[];
+}
+
+/** Writes the restore and its job, or throws a SwarmError before it writes anything. */
+export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
+  const { authorize, backup, newId, overwrite = false, volume } = request;
+  const { destination: destinationName, id: snapshotId } = backup;
+  checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
+  if (tx.volumeRestores.count() >= RESTORES_MAX)
+    throw new SwarmError("ResourceExhausted", "too many volumes were restored in the last hour");
+  const destination = tx.backupDestinations.all().find(({ name }) => name === destinationName);
+  if (destination === undefined) throw new SwarmError("NotFound", noDestinationText(destinationName));
+  const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
+  const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
+  const { node, services, warnings } = restoreTargetOf(tx, {
+    name: volume,
+    node: request.node,
+    isSized: sized !== undefined || backup.capacityBytes > 0,
+  });
+  authorize?.(tx, { volume, services, nodeId: node.id, stack: backup.stack });
+  const id = newId();
+  const restore = withMeta(
+    VolumeRestore.create({
+      ...{ id, volume, nodeId: node.id, hostname: nodeName(node) },
+      ...{ destinationName, snapshotId, overwrite, services, phaseAtMs: tx.atMs },
+    }),
+  );
+  const refusal = whyNotReplaceable(tx, restore);
+  if (refusal !== undefined) throw preconditionError(refusal);
+  const stack = authorize === undefined ? "" : backup.stack;
+  const mount = sized ?? mounts[0];
+  const label = stack === "" ? mount?.volumeStack : stack;
+  const value = RestoreWork.create({
+    ...{ snapshotId, overwrite, stack, stagedId: id, destinationId: destination.id },
+    options: sized?.volumeOptions ?? {},
+    labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
+  });
+  tx.volumeRestores.create(restore);
+  createJob(tx, { id: newId(), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });
+  return { restore, backup, warnings };
+}
