@@ -10,6 +10,7 @@ import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
+import { RECOVERY } from "./recovery.ts";
 
 /** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
@@ -325,6 +326,7 @@ export const FEATURES: readonly Feature[] = [
   CERTIFICATES,
   ATTACHMENTS,
   RESTORE_HOLD,
+  RECOVERY,
   VOLUME_HOMES,
   VOLUME_POLICY,
   ...VOLUME_FEATURES,

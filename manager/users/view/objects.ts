@@ -25,6 +25,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
     joinTokenWorker: () => HIDDEN,
     joinTokenManager: () => HIDDEN,
   }),
+  recovery: () => undefined,
   restore: maskOf<Objects.RestoreHold>()(
     ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
     {},

@@ -1,0 +1,44 @@
+// Definitions for `system recover`, shared by managers and the CLI.
+
+import { preconditionError } from "../base/errors.ts";
+import { type RecoveredVolume, RecoveredVolume_State as State, type Recovery } from "../gen/recovery.ts";
+import type { Feature } from "./feature-finder.ts";
+import type { NormalizedCluster } from "./objects.ts";
+
+/** An older leader would start tasks on empty volumes, and treat a rehearsal as the real cluster. */
+export const RECOVERY: Feature = {
+  level: 4,
+  what: "a recovered cluster",
+  fields: ["Cluster.recovery?", "BackupDestination.repository.readOnly?"],
+  otherwise: "refuse",
+};
+
+export const REHEARSAL_WRITES_NOTHING = "this cluster is a rehearsal of a recovery, so it writes to no repository";
+
+interface View {
+  readonly clusters: { all(): readonly NormalizedCluster[] };
+}
+
+export function recoveryOf(view: View): Recovery | undefined {
+  return view.clusters.all()[0]?.recovery;
+}
+
+/** Whether the cluster is a copy of one that may still be running. */
+export function isRehearsal(view: View): boolean {
+  return recoveryOf(view)?.rehearsal === true;
+}
+
+/** For requests that would write to a repository. Throws FailedPrecondition. */
+export function checkNoRehearsal(view: View): void {
+  if (isRehearsal(view)) throw preconditionError(REHEARSAL_WRITES_NOTHING);
+}
+
+/** Whether the leader still has volumes to restore. Those that wait for the operator do not count. */
+export function isRecovering(view: View): boolean {
+  return recoveryOf(view)?.volumes.some(({ state }) => state === State.PENDING) === true;
+}
+
+/** Whether tasks must still wait for the volume. */
+export function isAwaited({ state }: RecoveredVolume): boolean {
+  return state === State.PENDING || state === State.FAILED;
+}
