@@ -47,6 +47,7 @@ import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
 import { BackupPass } from "../volumes/backups/backup-pass.ts";
 import { VolumeRestorePass } from "../volumes/backups/restore-pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
+import { NeedsPass } from "../volumes/placement/needs-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
 import { MovePass } from "../volumes/moves/pass.ts";
 
@@ -75,6 +76,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new VolumeRestorePass(),
     new EpochPass(newTaskId),
     new HomePass(),
+    new NeedsPass(),
     new ReplicaPass(newTaskId),
     new BackupPass(newTaskId),
     new UpdatePass(

@@ -21,6 +21,13 @@ export function chooserFor(choice: ChooserInput): Chooser {
   return isPlain ? new LevelSpread(choice) : new PreferenceTree(choice);
 }
 
+/** Applies the task's strategy and preferences to nodes that are known to fit. */
+export function chooseAmong(loads: readonly NodeLoad[], choice: Omit<ChooserInput, "filters">): NodeLoad | undefined {
+  const fit = new Set(loads);
+  const filters = [{ accepts: (load: NodeLoad) => fit.has(load), reason: () => "", refusals: () => [] }];
+  return chooserFor({ ...choice, filters }).next();
+}
+
 /** Offers only the node that a global task belongs to. */
 class OwnNode implements Chooser {
   readonly looks = 1;

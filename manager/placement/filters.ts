@@ -3,6 +3,7 @@
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
+import type { NodeNeeds } from "../../proto/gen/volumes.ts";
 import { type Affinity, parseAffinity } from "../../proto/model/service/affinity.ts";
 import { meetsPlatforms, runsOneOf } from "../../proto/model/service/placement.ts";
 import { meetsConstraint, parseConstraint } from "../../proto/model/service/constraint.ts";
@@ -56,21 +57,33 @@ export interface PlacementRequest {
 
 /** A group of equivalent tasks can share the filters. */
 export function filtersFor({ encryptedNetwork, task, placement, returnsTo }: PlacementRequest): readonly Filter[] {
+  const isPrivate = task.spec.container.usernsMode === USERNS_PRIVATE;
   const filters = [
     ownNode(task),
     available(returnsTo),
-    formatLevelFilter(Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level)),
-    constrained(placement.constraints),
-    platforms(placement.platforms),
-    imagePlatforms(placement.imagePlatforms),
-    userNamespaces(task),
-    encryption(encryptedNetwork),
-    btrfs(task),
-    volumeDrivers(task),
-    resources(task),
+    ...capabilityFilters(task, { ...placement, encryptedNetwork, userNamespaces: isPrivate }),
     ports(task),
     maxReplicas(task, placement.maxReplicasPerNode),
     affinities(task, placement.affinities.map(parseAffinity)),
+  ];
+  return filters.flatMap((filter) => filter ?? []);
+}
+
+/** On a node without tasks, these decide whether it could ever run the task. */
+export function capabilityFilters(task: NormalizedTask, needs: Omit<NodeNeeds, "service">): readonly Filter[] {
+  const level = Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level);
+  const filters = [formatLevelFilter(level), ...nodeFilters(needs), btrfs(task), volumeDrivers(task), resources(task)];
+  return filters.flatMap((filter) => filter ?? []);
+}
+
+/** The filters that also apply to a service's data after the service is gone. */
+export function nodeFilters(needs: Omit<NodeNeeds, "service">): readonly Filter[] {
+  const filters = [
+    constrained(needs.constraints),
+    platforms(needs.platforms),
+    imagePlatforms(needs.imagePlatforms),
+    userNamespaces(needs.userNamespaces),
+    encryption(needs.encryptedNetwork),
   ];
   return filters.flatMap((filter) => filter ?? []);
 }
@@ -172,8 +185,8 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
   };
 }
 
-function userNamespaces({ spec }: NormalizedTask): Filter | undefined {
-  if (spec.container.usernsMode !== USERNS_PRIVATE) return undefined;
+function userNamespaces(isNeeded: boolean): Filter | undefined {
+  if (!isNeeded) return undefined;
   const accepts = ({ node }: NodeLoad): boolean => node.description.userNamespaces === true;
   return {
     accepts,

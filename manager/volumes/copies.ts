@@ -54,9 +54,10 @@ export function withHome(
   const abandoned = left.filter((other) => !isHomeInUse(tx, other));
   const names = [copy, ...abandoned].flatMap(({ homeOf }) => homeOf);
   const kept = names.length < HOME_OF_MAX ? names : names.filter((name) => liveServiceNamed(tx, name) !== undefined);
+  const { needs } = abandoned[0] ?? copy;
   return [
     ...left.map((other) => (abandoned.includes(other) ? { ...other, homeOf: [], stale: other.hasData } : other)),
-    { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false },
+    { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false, needs },
   ];
 }
 

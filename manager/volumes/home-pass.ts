@@ -21,7 +21,7 @@ import { storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
 /** Poll interval for the upgrade of the last manager, for which the store has no event. */
-const UPGRADE_CHECK_MS = 5_000;
+export const UPGRADE_CHECK_MS = 5_000;
 
 export class HomePass implements Pass {
   readonly name = "homes";

@@ -73,6 +73,13 @@ function isVolume({ type }: Mount): boolean {
   return type === Mount_Type.VOLUME;
 }
 
+/** The names of the local volumes that the task may have written to. */
+export function writtenBy(task: NormalizedTask): readonly string[] {
+  return task.spec.container.mounts
+    .filter((mount) => !mount.readOnly && storageKindOf(mount) === "local" && hasStarted(task))
+    .map((mount) => mountSourceForSlot(mount, task));
+}
+
 /** Whether the task's process is known to have started, and so may have written to its volumes. */
 export function hasStarted({ runningAtMs, status }: NormalizedTask): boolean {
   return runningAtMs > 0 || STARTED.includes(status.state) || status.container?.exitCode !== undefined;

@@ -25,7 +25,8 @@ export interface Feature {
    * - "leave out": the fields are omitted until something else needs their level, so they never prevent a downgrade.
    * - "leave out at first": the fields are omitted until every manager supports them. Storing them prevents a
    *   downgrade.
-   * - "store": the fields are temporary and never prevent a downgrade. Their writer keeps older managers out meanwhile.
+   * - "store": the fields never prevent a downgrade. Either they are temporary and their writer keeps older managers
+   *   out meanwhile, or an older manager may drop them.
    */
   readonly otherwise: "refuse" | "leave out" | "leave out at first" | "store";
   /** Tasks that use it are scheduled only on nodes that support its level. */

@@ -42,6 +42,7 @@ export async function restoreVolume(
       overwrite: request.overwrite,
       node: request.nodeRef === "" ? undefined : findNode(tx, request.nodeRef),
       newId: () => newId(deps.random),
+      limits: deps.backupAccess?.limits,
       authorize: deps.backupAccess?.requireRestore,
     }),
   );

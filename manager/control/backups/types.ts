@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -19,6 +20,8 @@ export interface BackupDeps {
 
 /** Confines a deployer to their stacks. */
 export interface BackupAccess {
+  /** Restricts the nodes on which the caller may put data. */
+  readonly limits: NodeNeeds;
   /** Returns a function that maps a volume's name to the caller's stack that it belongs to, or to undefined. */
   readonly stacksOf: (view: ReadTx) => (volume: string) => string | undefined;
   /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */

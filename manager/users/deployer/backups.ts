@@ -3,6 +3,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { BackupSchedules } from "../../../proto/gen/backup-specs.ts";
+import { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
@@ -15,6 +16,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { hostOf } from "../../volumes/copies.ts";
+import { NOT_ON_MANAGERS } from "./limits.ts";
 import { StackNames, withServiceName } from "./names.ts";
 import type { ServiceScope } from "./rules.ts";
 
@@ -50,7 +52,10 @@ function accessOf(user: NormalizedUser): BackupAccess {
     const subject = volume === "" ? "the cluster's state" : "a volume outside their stacks";
     throw denied(user, `has no access to the backups of ${subject}: that requires the admin role`);
   };
+  const { excludeManagers, requireUserns } = user.spec.limits;
+  const constraints = excludeManagers ? [NOT_ON_MANAGERS] : [];
   return {
+    limits: { ...NodeNeeds.create(), constraints, userNamespaces: requireUserns },
     stacksOf: (view) => {
       const names = new StackNames(view, user);
       return (volume) => stackOfName(user, names, volume);

@@ -93,6 +93,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   ["id", "name", "nodeId", "hostname", "homeOf", "hasData", "stale", "shared", "reported", "missing"],
   {
     meta,
+    needs: () => [],
     disk: maskOf<VolumeDisk>()(
       ["state", "lineage", "epoch", "capacityBytes", "replicas", "replicaIntervalMs", "replicatedAtMs", "diverged"],
       {},

@@ -66,7 +66,7 @@ export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
     ...(["phase", "phaseAtMs", "epoch"] as const),
   ],
-  { meta, error: progressText, warnings: () => [] },
+  { meta, error: progressText, warnings: () => [], needs: () => [] },
 );
 
 /** A deployer sees the errors of their own services' backups. */

@@ -4,6 +4,7 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
+import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
@@ -27,6 +28,8 @@ export interface NewRestore {
   readonly newId: NewId;
   readonly node?: NormalizedNode | undefined;
   readonly overwrite?: boolean;
+  /** For a deployer: restricts the nodes. */
+  readonly limits?: NodeNeeds | undefined;
   /** For a deployer: throws unless the restore is allowed. The node then also checks the volume's stack. */
   readonly authorize?: ((view: ReadTx, restore: Replacement & { readonly stack: string }) => void) | undefined;
 }
@@ -48,8 +51,10 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   if (destination === undefined) throw new SwarmError("NotFound", noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
-  const { node, services, warnings } = restoreTargetOf(tx, {
+  const { needs, node, services, warnings } = restoreTargetOf(tx, {
     name: volume,
+    source: backup.volume,
+    limits: request.limits,
     node: request.node,
     isSized: sized !== undefined || backup.capacityBytes > 0,
   });
@@ -58,7 +63,7 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const restore = withMeta(
     VolumeRestore.create({
       ...{ id, volume, nodeId: node.id, hostname: nodeName(node) },
-      ...{ destinationName, snapshotId, overwrite, services, phaseAtMs: tx.atMs },
+      ...{ destinationName, snapshotId, overwrite, services, needs, phaseAtMs: tx.atMs },
     }),
   );
   const refusal = whyNotReplaceable(tx, restore);

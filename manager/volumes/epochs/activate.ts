@@ -64,7 +64,8 @@ function plan(
   );
   const names = [...new Set([...services, ...replaced.flatMap(({ homeOf }) => homeOf)])];
   const current = { ...copy, activation, retirement: undefined, hasData: true, missing: false };
-  const home = withHome(tx, current, names).filter(({ id }) => id === copy.id);
+  const { needs } = tx.volumeRestores.get(stagedId) ?? replaced[0] ?? copy;
+  const home = withHome(tx, current, names).flatMap((each) => (each.id === copy.id ? [{ ...each, needs }] : []));
   const retired = replaced.map((other) => ({
     ...other,
     homeOf: [],

@@ -6,20 +6,19 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
-import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { isBeforeCommit, isPlaceholder } from "../../../proto/model/volume/move.ts";
-import { chooserFor } from "../../placement/choose.ts";
-import { filtersFor, isAvailable } from "../../placement/filters.ts";
+import { chooseAmong } from "../../placement/choose.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
-import { rejectedByState } from "../../placement/rejections.ts";
 import { placementRequestOf } from "../../placement/request.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { nodesOf } from "../obstacle.ts";
+import { ruleOf, whyExcluded, whyUnavailable } from "../placement/rule.ts";
+import { whyNoRoom } from "../placement/slots.ts";
 import { requirementsOf, satisfies } from "../requirements.ts";
 import { nextTaskOf } from "../uses.ts";
 import { type MoveGroup, desiredTasksOf, groupsOn } from "./group.ts";
@@ -33,15 +32,11 @@ export function whyUnfit(tx: ReadTx, group: MoveGroup, stored: NormalizedNode): 
   // A node that has yet to report to a new leader is presumed to be up.
   const isSilent = stored.status.state === NodeStatus_State.UNKNOWN;
   const node = isSilent ? { ...stored, status: { ...stored.status, state: NodeStatus_State.READY } } : stored;
-  if (!isAvailable(node)) {
-    const { message, remedy } = rejectedByState(node);
-    return `node ${nodeName(node)} takes no tasks (${message}): ${remedy}`;
-  }
   const reasons = group.volumes.map((name) => {
     const engine = engineOf(copyOn(tx, group.source, name));
     return whyUnsupported(node, engine) ?? whyConflicting(tx, group, { name, node });
   });
-  return reasons.find((reason) => reason !== undefined) ?? whyUnplaceable(tx, group, node);
+  return whyUnavailable(node) ?? reasons.find((reason) => reason !== undefined) ?? whyUnplaceable(tx, group, node);
 }
 
 /** Returns the best target, or why there is none. */
@@ -60,7 +55,7 @@ export function chooseTarget(
   const hasReplica = ({ node }: NodeLoad): boolean =>
     group.volumes.some((name) => copyOn(tx, node, name).disk?.state === VolumeDisk_State.REPLICA);
   const preferences: readonly ((load: NodeLoad) => boolean)[] = [
-    (load) => refusalOf(tx, load, moversOf(tx, group, load.node)) === undefined,
+    (load) => whyNoRoom(tx, load, moversOf(tx, group, load.node)) === undefined,
     hasReplica,
     ({ node }) => !node.description.diskNearlyFull,
   ];
@@ -72,9 +67,7 @@ export function chooseTarget(
       : `no node can take it: ${shortList(reasons.sort(), REASONS_MAX)}`;
   const [task] = moversOf(tx, group, first.node);
   if (task === undefined) return first.node;
-  const best = new Set(fit);
-  const filters = [{ accepts: (load: NodeLoad) => best.has(load), reason: () => "", refusals: () => [] }];
-  return (chooserFor({ book, request: placementRequestOf(tx, task), filters, now }).next() ?? first).node;
+  return (chooseAmong(fit, { book, request: placementRequestOf(tx, task), now }) ?? first).node;
 }
 
 /** The nodes' load as it will be when the moves in progress are done. */
@@ -115,10 +108,13 @@ function whyConflicting(
 }
 
 function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): string | undefined {
+  for (const name of group.volumes) {
+    const rule = ruleOf(tx, copyOn(tx, group.source, name));
+    const excluded = whyExcluded(tx, { ...rule, users: [...rule.users, ...group.members] }, node);
+    if (excluded !== undefined) return excluded;
+  }
   for (const { service, slot } of group.members) {
-    const { name, task } = service.spec;
-    if (!meetsPlacement(node, task.placement))
-      return `the constraints or platforms of service ${name} exclude node ${nodeName(node)}: change them or the node's labels`;
+    const { name } = service.spec;
     const other = requirementsOf(tx, service, nextTaskOf(service, slot)).find(
       (each) => !group.volumes.includes(each.name) && !satisfies([each], node.id),
     );
@@ -126,21 +122,5 @@ function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): str
       return `service ${name} also needs volume ${other.name}, which is on ${nodesOf(tx, other.copies)} and not on ${nodeName(node)}`;
   }
   const others = tx.tasks.byNode(node.id).filter((task) => !(isPlaceholder(task) && mountsAny(task, group.volumes)));
-  return refusalOf(tx, new NodeLoad(node, others), moversOf(tx, group, node));
-}
-
-/** Checks each task as if the others were already there. Leaves `load` as it was. */
-function refusalOf(tx: ReadTx, load: NodeLoad, movers: readonly NormalizedTask[]): string | undefined {
-  for (const task of movers) load.put(task);
-  const refusals = movers.flatMap((task) => {
-    load.drop(task.id);
-    const found = filtersFor(placementRequestOf(tx, task)).flatMap((filter) => filter.refusals(load));
-    load.put(task);
-    return found.map(
-      ({ message, remedy }) =>
-        `node ${nodeName(load.node)} cannot run service ${task.serviceName} (${message}): ${remedy}`,
-    );
-  });
-  for (const { id } of movers) load.drop(id);
-  return refusals[0];
+  return whyNoRoom(tx, new NodeLoad(node, others), moversOf(tx, group, node));
 }

@@ -1,12 +1,12 @@
 // Chooses the nodes that keep a volume's replicas. Read-only.
-// Invariant: a replicate job is given up only when enough other replicas are complete, or when it has nothing to lose.
+// Invariant: a replicate job is given up only when enough other replicas are complete, when it has nothing to lose, or
+// when its node may no longer get the data.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
@@ -14,9 +14,10 @@ import { isReplica, replicaAgeLimitMs } from "../../../proto/model/volume/replic
 import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyId } from "../copies.ts";
+import { copyId, copyOn, isHome } from "../copies.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
-import { servicesOn, withCompanions } from "./desired.ts";
+import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyExcluded } from "../placement/rule.ts";
+import { withCompanions } from "./desired.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
 export const REPLACE_AFTER_MS = 600_000;
@@ -34,18 +35,21 @@ export interface Replicated {
   readonly moveTargetId: string | undefined;
 }
 
+type Ruled = Replicated & { readonly rule: DataRule };
+
 export interface ReplicaPlacement {
   readonly nodeIds: readonly string[];
   /** When the result may change without an event. */
   readonly recheckAtMs: UnixMs;
 }
 
-export function placeReplicas(tx: ReadTx, replicated: Replicated, now: UnixMs): ReplicaPlacement {
-  const { home, moveTargetId, options } = replicated;
+export function placeReplicas(tx: ReadTx, volume: Replicated, now: UnixMs): ReplicaPlacement {
+  const replicated = { ...volume, rule: ruleOf(tx, volume.home) };
+  const { home, moveTargetId, options, rule } = replicated;
   const isLent = moveTargetId !== undefined && isComplete(tx, home, moveTargetId);
   const desired = options.replicas - (isLent ? 2 : 1);
   const holders = replicated.jobs
-    .filter(({ nodeId }) => nodeId !== moveTargetId && tx.nodes.get(nodeId) !== undefined)
+    .filter(({ nodeId }) => nodeId !== moveTargetId && mayReceive(tx, rule, nodeId))
     .map((job) => ({ job, until: goodUntil(tx, replicated, job), isComplete: isComplete(tx, home, job.nodeId) }))
     .sort((a, b) => Number(b.isComplete) - Number(a.isComplete) || a.job.meta.createdAtMs - b.job.meta.createdAtMs);
   const good = holders.filter(({ until }) => until > now);
@@ -61,9 +65,18 @@ export function placeReplicas(tx: ReadTx, replicated: Replicated, now: UnixMs): 
   };
 }
 
+/** Whether the node may get new data. A node that only lacks room for the task keeps its job until it is replaced. */
+function mayReceive(tx: ReadTx, rule: DataRule, nodeId: string): boolean {
+  const node = tx.nodes.get(nodeId);
+  return node !== undefined && lastingNeeds(tx, rule).every((needs) => unmetNeed(needs, node) === undefined);
+}
+
 /** Whether the services of the home could run on the node after a failover. */
-export function couldRunOn(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedNode): boolean {
-  return hasBtrfs(node) && servicesOn(tx, home).every(({ spec }) => meetsPlacement(node, spec.task.placement));
+function couldRunOn(tx: ReadTx, { home, rule }: Ruled, node: NormalizedNode): boolean {
+  // The services were removed before their needs could be recorded, so no new node gets the data.
+  const isUnknown = isHome(home) && rule.users.length + rule.inherited.length === 0;
+  if (isUnknown && lineageOf(copyOn(tx, node, home.name)) !== lineageOf(home)) return false;
+  return hasBtrfs(node) && whyExcluded(tx, rule, node) === undefined;
 }
 
 function isComplete(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): boolean {
@@ -77,10 +90,11 @@ function replicatedAt(tx: ReadTx, home: NormalizedVolumeCopy, nodeId: string): U
 }
 
 /** Until when the job counts as one of the replicas: Infinity if nothing is wrong with it. */
-function goodUntil(tx: ReadTx, { home, options }: Replicated, job: NormalizedVolumeJob): UnixMs {
+function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob): UnixMs {
+  const { home, options } = replicated;
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined || node.spec.availability === NodeSpec_Availability.DRAIN) return -Infinity;
-  if (!couldRunOn(tx, home, node) || hasFailed(job)) return -Infinity;
+  if (!couldRunOn(tx, replicated, node) || hasFailed(job)) return -Infinity;
   if (node.status.state === NodeStatus_State.DOWN) return (node.status.downAtMs ?? 0) + REPLACE_AFTER_MS;
   const source = tx.nodes.get(home.nodeId);
   // No other node would do better while the home is unavailable.
@@ -90,7 +104,8 @@ function goodUntil(tx: ReadTx, { home, options }: Replicated, job: NormalizedVol
 }
 
 /** The IDs of the nodes that could take a new replica, the best first. */
-function candidates(tx: ReadTx, { home, moveTargetId, jobs }: Replicated): readonly string[] {
+function candidates(tx: ReadTx, replicated: Ruled): readonly string[] {
+  const { home, jobs, moveTargetId } = replicated;
   if (tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY || home.missing) return [];
   const others = tx.volumeJobs.byVolume(home.name).filter((job) => job.ownerId !== home.id && job.peerNodeId !== "");
   const taken = new Set([home.nodeId, moveTargetId, ...[...jobs, ...others].map(({ nodeId }) => nodeId)]);
@@ -99,7 +114,7 @@ function candidates(tx: ReadTx, { home, moveTargetId, jobs }: Replicated): reado
   const costOf = (id: string): number => costOn(tx, home, id) - (beside.includes(id) ? NEW_COPY_COST + 1 : 0);
   return tx.nodes
     .all()
-    .filter((node) => !taken.has(node.id) && isAvailable(node) && couldRunOn(tx, home, node))
+    .filter((node) => !taken.has(node.id) && isAvailable(node) && couldRunOn(tx, replicated, node))
     .map(({ id }) => ({ id, cost: costOf(id), load: tx.volumeJobs.byNode(id).length }))
     .filter(({ cost }) => cost !== Infinity)
     .sort((a, b) => a.cost - b.cost || a.load - b.load || (a.id < b.id ? -1 : 1))

@@ -2,13 +2,12 @@
 
 import { printBytes } from "../../../proto/base/units.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { plainVolumeWarning } from "../../../proto/model/volume/replica-health.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
-import { hasBtrfs } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { whyExcluded } from "../placement/rule.ts";
 import { requirementsOf } from "../requirements.ts";
 import { type VolumeTask, homedMounts } from "../uses.ts";
 
@@ -40,7 +39,8 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
         ...ofCopies,
         `service ${serviceName} cannot fail over unless all its volumes have replicas: add the options size and replicas to volume ${unreplicated.source}`,
       ];
-    const count = view.nodes.all().filter((node) => hasBtrfs(node) && meetsPlacement(node, taskSpec.placement)).length;
+    const rule = { name, users: [{ service, slot: task.slot }], inherited: [] };
+    const count = view.nodes.all().filter((node) => whyExcluded(view, rule, node) === undefined).length;
     if (count >= options.replicas) return ofCopies;
     return [
       ...ofCopies,

@@ -17,6 +17,14 @@ export const VOLUME_JOBS: Feature = {
   otherwise: "refuse",
 };
 
+/** An older manager drops it, and the leader derives it again for the volumes that are in use. */
+export const VOLUME_PLACEMENT: Feature = {
+  level: 4,
+  what: "the placement of a volume",
+  fields: ["Volume.needs", "VolumeRestore.needs"],
+  otherwise: "store",
+};
+
 export const BACKUPS: Feature = {
   level: 3,
   what: "a backup destination or schedule",
@@ -33,4 +41,4 @@ const PLUGINS: Feature = {
   onNodes: true,
 };
 
-export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, PLUGINS, VOLUME_JOBS, BACKUPS];
+export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, PLUGINS, VOLUME_JOBS, VOLUME_PLACEMENT, BACKUPS];

@@ -20,10 +20,11 @@ import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { activateCopy } from "../../../volumes/epochs/activate.ts";
 import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
+import { whyUnsupported } from "../../../volumes/jobs.ts";
 import { VolumeNames } from "../../../volumes/names.ts";
+import { whyCannotTakeOver } from "../../../volumes/placement/rule.ts";
 import { withCompanions } from "../../../volumes/replicas/desired.ts";
 import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
-import { couldRunOn } from "../../../volumes/replicas/placement.ts";
 import { homedMounts } from "../../../volumes/uses.ts";
 import { findNode } from "../../nodes/nodes.ts";
 import { findSource, promotable, unconfirmedExit } from "./source.ts";
@@ -101,11 +102,9 @@ function promotionsOn(
     const replica = promotable(tx, source).find(({ nodeId }) => nodeId === node.id);
     const why = promotions.length === 0 ? "" : `, which the same task needs as volume ${sources[0]?.name ?? ""}`;
     if (replica === undefined) return `node ${host} has no complete replica of volume ${source.name}${why}`;
-    if (!couldRunOn(tx, source, node))
-      return `the services of volume ${source.name} cannot run on ${host}: check their constraints, and that it has btrfs`;
     promotions.push({ source, replica });
   }
-  if (isAvailable(node)) return promotions;
+  if (isAvailable(node)) return whyUnsupported(node, "btrfs") ?? whyCannotTakeOver(tx, sources, node) ?? promotions;
   const { message, remedy } = rejectedByState(node);
   return `the replica on ${host} cannot be promoted (${message}): ${remedy}`;
 }

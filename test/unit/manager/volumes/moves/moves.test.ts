@@ -217,7 +217,7 @@ const REJECTED: readonly (readonly [(cluster: MoveCluster) => void, RegExp])[] =
   [(c) => describe(c, "a", { volumeSupport: { rsync: false, restic: true, btrfs: true, drivers: [] } }), /lacks rsync/],
   [(c) => c.addCopy("data", "b"), /host-b already has another volume data/],
   [(c) => c.addCopy("data", "c", { homeOf: ["gone"] }), /has copies on host-a, host-c: choose one with --from/],
-  [(c) => c.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id!=b"] })), /constraints/],
+  [(c) => c.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id!=b"] })), /constraint node\.id!=b is not met/],
   [(c) => c.updateService("db", (spec) => ({ ...spec, minAvailable: 1 })), /--min-available/],
   [(c) => c.createService("web", specOf("web", [DATA], { replicas: 2 })), /web has its own copy of volume data/],
   [(c) => c.move("data", "c"), /volume data is being moved to host-c/],
