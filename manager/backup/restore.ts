@@ -13,6 +13,7 @@ import { normalizeNode } from "../../proto/model/objects.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import type { RestoreGroupRequest } from "../types.ts";
+import { IDLE } from "../volumes/backups/runs.ts";
 import { type Backup, decodeBackup } from "./format.ts";
 import { decryptBackup } from "./encryption.ts";
 import type { BootstrapResult } from "../membership/bootstrap.ts";
@@ -133,7 +134,7 @@ export async function endBackupWork(draft: Store): Promise<void> {
   for (const state of draft.view().backupStates.all())
     await draft.update((tx) => {
       removeJobsOf(tx, state.id);
-      tx.backupStates.update({ ...state, startedAtMs: 0, manual: undefined, needsCleanup: false });
+      tx.backupStates.update({ ...state, ...IDLE, needsCleanup: false });
     });
 }
 

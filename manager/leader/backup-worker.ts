@@ -5,15 +5,17 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Group } from "../../proto/base/task-group.ts";
-import type { BackupRetention } from "../../proto/gen/backup-specs.ts";
 import { shortBackupId } from "../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupDestination, NormalizedBackupState } from "../../proto/model/volume/objects.ts";
 import { type Repositories, isRepositoryBusy } from "../../proto/model/volume/repository.ts";
 import { type StateBackupDeps, backUpClusterState } from "../backup/to-repository.ts";
 import { repositoryOf } from "../control/backups/find.ts";
 import type { Store } from "../store/store.ts";
+import { withListing } from "../volumes/backups/history.ts";
 import { whyLocked } from "../volumes/backups/jobs.ts";
+import { expiredBackups } from "../volumes/backups/retention.ts";
 import { failed, isRunning, succeeded } from "../volumes/backups/runs.ts";
+import { repositoryForRun } from "../volumes/backups/series.ts";
 
 export interface BackupWorkerOptions extends StateBackupDeps {
   readonly store: Store;
@@ -88,10 +90,12 @@ export class BackupWorker {
 
   async #backUp(
     destination: NormalizedBackupDestination,
-    { id, runs }: NormalizedBackupState,
+    running: NormalizedBackupState,
     signal: AbortSignal,
   ): Promise<void> {
-    const result = await outcomeOf(backUpClusterState(this.#options, destination, signal), signal);
+    const { id, runs } = running;
+    const repository = repositoryForRun(repositoryOf(destination), running);
+    const result = await outcomeOf(backUpClusterState(this.#options, { ...destination, repository }, signal), signal);
     await this.#options.store.update((tx) => {
       const state = tx.backupStates.get(id);
       if (state?.runs !== runs || !isRunning(state)) return;
@@ -104,12 +108,12 @@ export class BackupWorker {
   /** Returns false if it has to be repeated later. */
   async #cleanUp(
     destination: NormalizedBackupDestination,
-    { id, keep, snapshotId, succeededAtMs, volume }: NormalizedBackupState,
+    { id, snapshotId, succeededAtMs, volume }: NormalizedBackupState,
     signal: AbortSignal,
   ): Promise<boolean> {
     const { clock, store } = this.#options;
     const work = async (): Promise<void> => {
-      if (keep !== undefined) await this.#forget(destination, { keep, snapshotId, volume }, signal);
+      await this.#forget(destination, { stateId: id, snapshotId, volume }, signal);
       await this.#prune(destination.id, { stateId: id }, signal);
     };
     const result = await outcomeOf(work(), signal);
@@ -125,20 +129,25 @@ export class BackupWorker {
   /** Removes nothing unless the repository has the backup that was reported, and only backups of the same stack. */
   async #forget(
     destination: NormalizedBackupDestination,
-    latest: { readonly keep: BackupRetention; readonly snapshotId: string; readonly volume: string },
+    latest: { readonly stateId: string; readonly snapshotId: string; readonly volume: string },
     signal: AbortSignal,
   ): Promise<void> {
-    const { repositories } = this.#options;
-    const { keep, snapshotId, volume } = latest;
+    const { clock, repositories, store } = this.#options;
+    const { snapshotId, stateId, volume } = latest;
     const repository = repositoryOf(destination);
     const { backups } = await repositories.list(repository, volume, signal);
-    const stack = backups.find(({ id }) => id === snapshotId)?.stack;
-    if (stack === undefined)
+    if (!backups.some(({ id }) => id === snapshotId))
       throw new SwarmError(
         "NotFound",
         `the leader does not find backup ${shortBackupId(snapshotId)} in the repository`,
       );
-    if ((await repositories.forget(repository, { volume, keep, stack }, signal)) > 0)
+    const ids = await store.update((tx) => {
+      const state = tx.backupStates.get(stateId);
+      if (state === undefined) return [];
+      if (state.needsListing) tx.backupStates.update(withListing(state, backups));
+      return expiredBackups(backups, { state, repository, nowMs: clock.now() }).map(({ id }) => id);
+    });
+    if (ids.length > 0 && (await repositories.forget(repository, ids, signal)) > 0)
       await this.#change(destination.id, { needsPrune: true });
   }
 

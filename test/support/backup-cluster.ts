@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { type ControlDeps, createControl } from "../../manager/control/create-control.ts";
 import { BackupWorker } from "../../manager/leader/backup-worker.ts";
 import { deployerControl } from "../../manager/users/deployer/control.ts";
+import { printSeriesTag, repositoryForRun } from "../../manager/volumes/backups/series.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
@@ -114,12 +115,16 @@ export class BackupCluster extends EpochCluster {
     return this.view.backupStates.byVolume(volume)[0] ?? assert.fail(`${volume} has no backup state`);
   }
 
-  /** Adds a backup to the repository, and returns its ID. */
+  /** Adds a backup to the repository, and returns its ID. By default, all the volume's schedules count it. */
   addBackup(values: Partial<StoredBackup>): string {
     const id = String((this.#count += 1))
       .padStart(8, "0")
       .padEnd(64, "f");
-    const plain = { kind: "volume", volume: "", stack: "", node: "", clusterId: "", series: "own" } as const;
+    const [state] = this.view.backupStates.byVolume(values.volume ?? "");
+    const scheduleIds = state?.schedules.map((each) => each.id) ?? [];
+    const series = state === undefined ? "own" : printSeriesTag({ owner: "own", origin: state.origin, scheduleIds });
+    const clusterId = this.view.clusters.all()[0]?.id ?? "";
+    const plain = { kind: "volume", volume: "", stack: "", node: "", clusterId, series } as const;
     const counts = { createdAtMs: this.nowMs + this.#count, sizeBytes: 5, entries: 1, capacityBytes: 0 };
     this.backups.push({ id, ...plain, ...counts, ...values });
     return id;
@@ -133,7 +138,10 @@ export class BackupCluster extends EpochCluster {
     });
     if (job === undefined) return super.step();
     const stack = /^([a-z]+)_/.exec(job.volume)?.[1] ?? "";
-    const snapshotId = this.addBackup({ volume: job.volume, node: job.nodeId, stack });
+    const state = this.view.backupStates.get(job.ownerId);
+    const { repository } = this.view.backupDestinations.get(state?.destinationId ?? "") ?? {};
+    const { series } = repositoryForRun(repository ?? BackupRepository.create(), state);
+    const snapshotId = this.addBackup({ volume: job.volume, node: job.nodeId, stack, series });
     const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, snapshotId, totalBytes: 5 };
     this.commit((tx) => tx.volumeJobs.update({ ...job, status }));
     return true;
@@ -154,15 +162,15 @@ export class BackupCluster extends EpochCluster {
         backups: this.backups.filter((each) => volume === undefined || each.volume === volume).toReversed(),
         isTruncated: false,
       })),
-    forget: (_repository, { keep, stack, volume }) =>
-      this.#call("forget", volume, () => {
-        const own = this.backups.filter((each) => each.volume === volume && each.stack === (stack ?? each.stack));
-        const old = own.slice(0, -keep.last);
+    forget: (_repository, ids) =>
+      this.#call("forget", this.backups.find(({ id }) => id === ids[0])?.volume ?? "", () => {
+        const old = this.backups.filter(({ id }) => ids.includes(id));
         this.backups = this.backups.filter((each) => !old.includes(each));
         return old.length;
       }),
     prune: () => this.#call("prune", "", () => undefined),
-    storeState: () => this.#call("storeState", "", () => ({ id: this.addBackup({ kind: "cluster" }), sizeBytes: 5 })),
+    storeState: ({ series }) =>
+      this.#call("storeState", "", () => ({ id: this.addBackup({ kind: "cluster", series }), sizeBytes: 5 })),
     fetchState: () => assert.fail("the leader never fetches a state"),
   };
 }

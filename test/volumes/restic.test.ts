@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { createSnapshot } from "../../agent/volume/restic/snapshots.ts";
-import { BackupRepository, BackupRetention } from "../../proto/gen/backup-specs.ts";
+import { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { isRepositoryBusy } from "../../proto/model/volume/repository.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { serveS3 } from "./support/rclone.ts";
@@ -108,22 +108,15 @@ test("the cluster's state goes to a TLS server and back once its CA is given", a
   assert.deepEqual(readdirSync(join(dir, "restic/runs")), []);
 });
 
-test("retention leaves other volumes, series and stacks alone, and empty backups displace nothing", async (t) => {
+test("forgetting and pruning leave the other backups intact", async (t) => {
   const { location, plain, repositories, restic } = resticRig(t);
   const repository = await repositories.connect(location, PASSPHRASE, t.signal);
   const add = (volume: string, entries: number, series = repository.series, stack = ""): Promise<string> => {
     const description = { volume, entries, series, stack, node: "", clusterId: "", sizeBytes: 1, capacityBytes: 0 };
     return createSnapshot({ restic, repository }, { description, files: { file: volume } }, t.signal);
   };
-  const kept = [await add("db", 1, "earlier"), await add("db2", 1), await add("db2", 1)];
-  kept.push(await add("db", 1, repository.series, "bank"), await add("db", 1, repository.series, "bank"));
-  await add("db", 1);
-  kept.push(await add("db", 1));
-  await add("db", 0);
-  kept.push(await add("db", 0));
-  assert.equal(await repositories.forget(repository, { volume: "db", keep: BackupRetention.create() }, t.signal), 0);
-  const keep = BackupRetention.create({ last: 1, daily: 1 });
-  assert.equal(await repositories.forget(repository, { volume: "db", keep, stack: "" }, t.signal), 2);
+  const [first, kept, last] = [await add("db", 1), [await add("db", 1), await add("db2", 1)], await add("db", 0)];
+  assert.equal(await repositories.forget(repository, [first, last], t.signal), 2);
   await repositories.prune(repository, t.signal);
   const { backups } = await repositories.list(repository, undefined, t.signal);
   assert.deepEqual(backups.map(({ id }) => id).toReversed(), kept);

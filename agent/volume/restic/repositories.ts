@@ -6,7 +6,7 @@ import type { Repositories, SealedState, StoredState } from "../../../proto/mode
 import { repositoryError } from "./failure.ts";
 import { connect, removeKey } from "./keys.ts";
 import { LONG, type Restic } from "./restic.ts";
-import { type Remote, applyRetention, createSnapshot, findBackup, listBackups } from "./snapshots.ts";
+import { type Remote, createSnapshot, findBackup, forget, listBackups } from "./snapshots.ts";
 
 const STATE_FILE = "cluster.backup";
 /** A little more than the largest state that can be restored. */
@@ -23,7 +23,7 @@ export function resticRepositories(restic: Restic): Repositories {
       creating.run(repository.url.replace(/\/+$/, ""), () => connect(at(repository), passphrase, signal)),
     removeKey: (repository, passphrase, signal) => removeKey(at(repository), passphrase, signal),
     list: (repository, volume, signal) => listBackups(at(repository), volume, signal),
-    forget: (repository, rule, signal) => applyRetention(at(repository), rule, signal),
+    forget: (repository, ids, signal) => forget(at(repository), ids, signal),
     prune: async (repository, signal) => {
       const args = ["prune", "--quiet", `--max-repack-size=${REPACK_MAX}`];
       await restic.run(repository, { args, access: "write", limits: LONG }, signal);

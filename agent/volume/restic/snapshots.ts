@@ -2,10 +2,9 @@
 
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
-import type { BackupListing, RetentionRule, StoredBackup } from "../../../proto/model/volume/repository.ts";
+import type { BackupListing, StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { repositoryError } from "./failure.ts";
 import { type Command, LONG, type Restic, SHORT } from "./restic.ts";
-import { expiredBackups } from "./retention.ts";
 import { type Description, HOST, INCOMPLETE, backupOf, isSnapshotId, subjectTag, tagsOf } from "./tags.ts";
 
 const LISTED_MAX = 5_000;
@@ -70,11 +69,9 @@ export async function findBackup(remote: Remote, id: string, signal: AbortSignal
   throw repositoryError(remote.repository, { code: "NotFound", text });
 }
 
-export async function applyRetention(remote: Remote, rule: RetentionRule, signal: AbortSignal): Promise<number> {
+export async function forget(remote: Remote, all: readonly string[], signal: AbortSignal): Promise<number> {
   const { repository, restic } = remote;
-  const all = await backups(remote, [`--tag=${subjectTag(rule.volume)}`], signal);
-  const expired = expiredBackups(all, { ...rule, series: repository.series, nowMs: restic.options.clock.now() });
-  const ids = expired.slice(-FORGOTTEN_MAX).map(({ id }) => id);
+  const ids = all.slice(-FORGOTTEN_MAX);
   if (ids.length > 0) await restic.run(repository, { args: ["forget", ...ids], access: "write", limits: LONG }, signal);
   return ids.length;
 }

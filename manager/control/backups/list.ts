@@ -12,6 +12,7 @@ import type { NormalizedBackupDestination } from "../../../proto/model/volume/ob
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { listedSeries } from "../../volumes/backups/series.ts";
 import { findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
 import type { BackupDeps } from "./types.ts";
 
@@ -85,7 +86,8 @@ async function read(
           volume: source,
         }) => ({
           ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
-          isOwn: series === repository.series,
+          ...listedSeries(series, repository),
+          isDamaged: false,
           isEmpty: kind === "volume" && entries === 0,
         }),
       ),

@@ -37,7 +37,12 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
     tx.backupDestinations.update({ ...destination, schedules: others });
     return { destination: name, nextAtMs: 0, warnings: ofServices };
   }
-  const schedule = { volume, cron, destination: name, keep: effectiveRetention(request.keep) };
+  const schedule = {
+    ...request,
+    timeZone: request.timeZone || undefined,
+    destination: name,
+    keep: effectiveRetention(request.keep),
+  };
   checkBackupSchedule({ path: "schedule", value: schedule });
   if (others.length >= SCHEDULES_MAX)
     throw new SwarmError("ResourceExhausted", `destination ${name} already has ${SCHEDULES_MAX} schedules`);
@@ -47,7 +52,7 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
     ...ofServices,
     ...(source?.kind === "impossible" ? [`a backup would fail now: ${source.reason}`] : []),
   ];
-  return { destination: name, nextAtMs: nextBackupAtMs(cron, tx.atMs), warnings };
+  return { destination: name, nextAtMs: nextBackupAtMs(schedule, tx.atMs), warnings };
 }
 
 /**
@@ -69,7 +74,7 @@ export function checkedBackups(
     findDestination(view, destination);
     return true;
   });
-  return { ...spec, backups: schedules.length === 0 ? undefined : { schedules } };
+  return { ...spec, backups: schedules.length === 0 ? undefined : { ...spec.backups, schedules } };
 }
 
 /** Warns of the schedules that an update ends or breaks. */

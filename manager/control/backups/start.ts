@@ -6,13 +6,11 @@ import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { isRunning, newState, started } from "../../volumes/backups/runs.ts";
 import { currentCopies, sourceOf } from "../../volumes/backups/source.ts";
+import { UNSCHEDULED_MAX } from "../../volumes/backups/states.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { findDestination, repositoriesOf, repositoryOf } from "./find.ts";
 import type { BackupDeps } from "./types.ts";
-
-/** Limits the states of backups that have no schedule. */
-const UNSCHEDULED_MAX = 1_000;
 
 export function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<StartBackupResponse> {
   const { nodeRef, volume } = request;
@@ -25,8 +23,11 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
     repositoryOf(destination);
     const stored = tx.backupStates.byVolume(volume).find((state) => state.destinationName === destination.name);
     if (stored !== undefined && isRunning(stored)) return { state: stored, started: false, warnings: [] };
-    if (stored === undefined && tx.backupStates.all().filter(({ dueAtMs }) => dueAtMs === 0).length >= UNSCHEDULED_MAX)
-      throw new SwarmError("ResourceExhausted", "too many volumes were backed up by hand in the last hour");
+    if (
+      stored === undefined &&
+      tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
+    )
+      throw new SwarmError("ResourceExhausted", "too many volumes are being backed up by hand: try again later");
     const idle = stored ?? newState({ id: newId(deps.random), destinationName: destination.name, volume });
     const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
     const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);

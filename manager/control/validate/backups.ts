@@ -18,7 +18,8 @@ export function checkBackupSchedules(schedules: Field<readonly BackupSchedule[]>
 export function checkBackupSchedule({ path, value }: Field<BackupSchedule>): void {
   checkText({ path: `${path}.volume`, value: value.volume }, TEXT_MAX);
   checkDestinationName(value.destination);
-  nextBackupAtMs(value.cron, 0);
+  checkText({ path: `${path}.time_zone`, value: value.timeZone ?? "" }, TEXT_MAX);
+  nextBackupAtMs(value, 0);
   for (const rule of KEEP_RULES)
     checkNumber({ path: `${path}.keep.${rule}`, value: value.keep?.[rule] ?? 0 }, { min: 0, max: KEEP_MAX });
 }

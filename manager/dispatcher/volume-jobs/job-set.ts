@@ -10,6 +10,7 @@ import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts
 import { natAdvice } from "../../../proto/model/network/tunnel-use.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { repositoryForRun } from "../../volumes/backups/series.ts";
 import type { ImageSources } from "../images/sources.ts";
 import type { Session } from "../session.ts";
 
@@ -79,8 +80,10 @@ export class VolumeJobSet {
     };
     const bare = { ...VolumeJobAssignment.create(), job };
     if (nodeId !== this.#session.nodeId || isFinished(stored)) return bare;
-    if (work?.$case === "backup" || work?.$case === "restore")
-      return { ...bare, repository: view.backupDestinations.get(work.value.destinationId)?.repository };
+    if (work?.$case === "backup" || work?.$case === "restore") {
+      const repository = view.backupDestinations.get(work.value.destinationId)?.repository;
+      return { ...bare, repository: repository && repositoryForRun(repository, view.backupStates.get(stored.ownerId)) };
+    }
     const peer = view.nodes.get(peerNodeId);
     if (peer === undefined) return bare;
     const peerAddr = this.#peers?.addressOf(peer) ?? "";

@@ -90,7 +90,20 @@ export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
 );
 
 export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
-  ["id", "name", "nodeId", "hostname", "homeOf", "hasData", "stale", "shared", "reported", "missing"],
+  [
+    "id",
+    "name",
+    "nodeId",
+    "hostname",
+    "homeOf",
+    "hasData",
+    "stale",
+    "shared",
+    "reported",
+    "missing",
+    "origin",
+    "restoredFrom",
+  ],
   {
     meta,
     needs: () => [],

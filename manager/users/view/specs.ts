@@ -36,6 +36,13 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
   networks: each(maskOf<Specs.NetworkAttachmentConfig>()(["target", "aliases", "addresses", "driverOptions"], {})),
 });
 
+export const backupSchedule: Mask<BackupSchedule> = maskOf<BackupSchedule>()(
+  ["volume", "destination", "cron", "timeZone"],
+  {
+    keep: maskOf<BackupRetention>()(["last", "hourly", "daily", "weekly", "monthly", "yearly"], {}),
+  },
+);
+
 const schedule = maskOf<Specs.CronSchedule>()(["expression", "timeZone", "concurrency"], {});
 const replicated = maskOf<Specs.ReplicatedService>()(["replicas"], {});
 const global = maskOf<Specs.GlobalService>()([], {});
@@ -77,11 +84,7 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
     routes: maskOf<RouteList>()([], { routes: each(routeConfig) }),
     autoscale: autoscalePolicy,
     backups: maskOf<BackupSchedules>()([], {
-      schedules: each(
-        maskOf<BackupSchedule>()(["volume", "destination", "cron"], {
-          keep: maskOf<BackupRetention>()(["last", "hourly", "daily", "weekly", "monthly", "yearly"], {}),
-        }),
-      ),
+      schedules: each(backupSchedule),
     }),
   },
 );

@@ -2,7 +2,14 @@
 
 import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
 import type { BackupRetention } from "../../../proto/gen/backup-specs.ts";
-import type { BackupRun, BackupState, VolumeRestore } from "../../../proto/gen/backups.ts";
+import type {
+  BackupPurpose,
+  BackupRun,
+  BackupState,
+  EarlierSeries,
+  ScheduleState,
+  VolumeRestore,
+} from "../../../proto/gen/backups.ts";
 import type * as Jobs from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeMove } from "../../../proto/gen/volume-moves.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -13,6 +20,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
+import { backupSchedule } from "./specs.ts";
 import { progressText } from "./text.ts";
 
 export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
@@ -50,6 +58,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
       "runs",
       "failures",
     ] as const),
+    ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected"] as const),
   ],
   {
     meta,
@@ -57,6 +66,9 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     cleanupError: progressText,
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
+    schedules: each(maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs"], { schedule: backupSchedule })),
+    run: maskOf<BackupPurpose>()(["origin", "scheduleIds"], {}),
+    earlier: maskOf<EarlierSeries>()(["origin", "snapshotId", "createdAtMs"], {}),
     manual: maskOf<BackupRun>()(["nodeId", "stack"], {}),
   },
 );

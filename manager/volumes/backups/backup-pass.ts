@@ -5,20 +5,23 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { BackupWork } from "../../../proto/gen/volume-jobs.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
-import { nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
+import { backupErrorOf, nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import { type NewId, type Pass, earlier } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { copyId } from "../copies.ts";
 import { createJob, hasSucceeded } from "../jobs.ts";
+import { originOf } from "../origin.ts";
+import { restoredCopies, withCurrentOrigin } from "./history.ts";
 import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
-import { failed, isRunning, started, succeeded } from "./runs.ts";
+import { failed, isRunning, purposeOf, schedulesOfRun, started, succeeded } from "./runs.ts";
 import { sourceOf } from "./source.ts";
 import { syncStates } from "./states.ts";
 
 const JOBS_MAX = 8;
 const JOBS_PER_NODE_MAX = 2;
-/** How long the result of a backup without a schedule is stored. */
+/** How long the error and the warnings of a backup without a schedule are stored. */
 const UNSCHEDULED_MS = 3_600_000;
 /** How long a backup of the cluster's state waits for those of volumes. */
 const STATE_WAIT_MS = 15 * 60_000;
@@ -55,12 +58,18 @@ export class BackupPass implements Pass {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
     if (this.#haveSchedulesChanged && !syncStates(tx, { limit, now, newId: this.#newId })) return now;
     this.#haveSchedulesChanged = false;
+    for (const copy of restoredCopies(tx)) {
+      if (!tx.fits(limit, [copy])) return now;
+      tx.volumes.update(copy);
+    }
     const states = tx.backupStates.all().toSorted(inTurn);
     const jobs = new Set(states.filter(isRunning).flatMap(({ id }) => tx.volumeJobs.byOwner(id)));
     const times: (UnixMs | null)[] = [];
-    for (const state of states) {
+    for (const stored of states) {
+      const state = withCurrentOrigin(tx, stored);
       // A step writes at most the state and one job, and the job is the smaller.
       if (!tx.fits(limit - 1, [state])) return now;
+      if (state !== stored) tx.backupStates.update(state);
       times.push(isRunning(state) ? this.#advance({ tx, now, jobs }, state) : whenIdle({ tx, now, jobs }, state));
     }
     this.#isDirty = false;
@@ -73,13 +82,13 @@ export class BackupPass implements Pass {
     const [job] = tx.volumeJobs.byOwner(state.id);
     if (job === undefined) return this.#assign(run, state);
     const failure = hasSucceeded(job) ? undefined : failureOf(tx, job, now);
-    if (failure === undefined && !hasSucceeded(job)) return stallsAtMs(job);
+    if (failure === undefined && !hasSucceeded(job) && !isRecreated(tx, state, job)) return stallsAtMs(job);
     tx.volumeJobs.remove(job.id);
     jobs.delete(job);
     const { doneBytes, snapshotId, totalBytes, warnings } = job.status;
     const result = { snapshotId, warnings, sizeBytes: Math.max(doneBytes, totalBytes) };
     if (failure === undefined && snapshotId !== "") tx.backupStates.update(succeeded(state, result, now));
-    else if (!hasLeft(tx, state, job))
+    else if (!hasLeft(tx, state, job) && !isRecreated(tx, state, job))
       tx.backupStates.update(failed(state, failure ?? "the node reported no backup", now));
     return now;
   }
@@ -104,7 +113,16 @@ export class BackupPass implements Pass {
     if (jobs.size >= JOBS_MAX || onNode.length >= JOBS_PER_NODE_MAX || onNode.some((job) => job.volume === volume))
       return null;
     const clusterId = tx.clusters.all()[0]?.id ?? "";
-    const value = BackupWork.create({ destinationId: state.destinationId, clusterId, stack: (manual ?? state).stack });
+    const assigned = { ...state, run: purposeOf(state, originOf(source.copy)) };
+    tx.backupStates.update(assigned);
+    // An admin's schedule has no stack, and sorts first.
+    const stack =
+      manual?.stack ??
+      schedulesOfRun(assigned)
+        .map((each) => each.stack)
+        .sort()[0] ??
+      state.stack;
+    const value = BackupWork.create({ destinationId: state.destinationId, clusterId, stack });
     jobs.add(createJob(tx, { id: this.#newId(), ownerId: id, volume, nodeId, work: { $case: "backup", value } }));
     return now;
   }
@@ -115,7 +133,9 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
   if (attemptAtMs === undefined) {
     const expiresAtMs = Math.max(state.succeededAtMs, state.failedAtMs) + UNSCHEDULED_MS;
     if (now < expiresAtMs) return expiresAtMs;
-    tx.backupStates.remove(state.id);
+    if (state.succeededAtMs === 0 && state.endedAtMs === 0) tx.backupStates.remove(state.id);
+    else if (backupErrorOf(state) !== "" || state.warnings.length > 0)
+      tx.backupStates.update({ ...state, error: "", cleanupError: "", warnings: [] });
     return null;
   }
   if (now < attemptAtMs) return attemptAtMs;
@@ -135,6 +155,12 @@ function hasLeft(tx: ReadTx, state: NormalizedBackupState, { nodeId }: Normalize
   return source.kind === "waiting" || (source.kind === "ready" && source.copy.nodeId !== nodeId);
 }
 
+/** Whether the job would store other data in the series that it was given. It is then repeated. */
+function isRecreated(tx: ReadTx, { run }: NormalizedBackupState, { nodeId, volume }: NormalizedVolumeJob): boolean {
+  const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
+  return run !== undefined && (copy === undefined || originOf(copy) !== run.origin);
+}
+
 /** Volumes come before the cluster's state, and a backup that a user waits for before the oldest scheduled one. */
 function inTurn(a: NormalizedBackupState, b: NormalizedBackupState): number {
   return (
@@ -145,7 +171,8 @@ function inTurn(a: NormalizedBackupState, b: NormalizedBackupState): number {
 }
 
 function mayChangeSchedules(event: StoreEvent): boolean {
-  if (event.kind === "service") return (event.object.spec.backups ?? event.old?.spec.backups) !== undefined;
+  if (event.kind === "service")
+    return [event.object, event.old].some((service) => (service?.spec.task.container.mounts.length ?? 0) > 0);
   if (event.kind === "backupState") return event.action === "create";
   if (event.kind !== "volume") return event.kind === "backupDestination";
   return event.action === "update"

@@ -1,12 +1,23 @@
 // The transitions of a BackupState: a backup starts, then succeeds or fails.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { type BackupRun, BackupState } from "../../../proto/gen/backups.ts";
+import { type BackupPurpose, type BackupRun, BackupState, type ScheduleState } from "../../../proto/gen/backups.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
+import {
+  type NormalizedScheduleState,
+  nextBackupAtMs,
+  schedulesIn,
+} from "../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
+import { STATE_ORIGIN } from "../origin.ts";
 
 export type BackupResult = Pick<BackupState, "sizeBytes" | "snapshotId" | "warnings">;
+
+export const IDLE: Pick<BackupState, "manual" | "run" | "startedAtMs"> = {
+  startedAtMs: 0,
+  manual: undefined,
+  run: undefined,
+};
 
 export function newState(values: Pick<BackupState, "destinationName" | "id" | "volume">): NormalizedBackupState {
   return withMeta(BackupState.create(values));
@@ -16,29 +27,41 @@ export function isRunning({ startedAtMs }: BackupState): boolean {
   return startedAtMs !== 0;
 }
 
-/** The first scheduled time after `now`, or 0. Missed times are not made up. */
-export function nextDueAtMs({ crons }: Pick<BackupState, "crons">, now: UnixMs): UnixMs {
-  return crons.length === 0 ? 0 : Math.min(...crons.map((cron) => nextBackupAtMs(cron, now)));
+/** The schedules that the backup in progress is for. A manual one has none. */
+export function schedulesOfRun(state: BackupState): readonly NormalizedScheduleState[] {
+  return schedulesIn(state).filter(({ id }) => state.run?.scheduleIds.includes(id));
+}
+
+export function withDueTimes(state: NormalizedBackupState, schedules: readonly ScheduleState[]): NormalizedBackupState {
+  const times = schedules.map(({ dueAtMs }) => dueAtMs);
+  return { ...state, schedules, dueAtMs: times.length === 0 ? 0 : Math.min(...times) };
+}
+
+/** Schedules that are due together share one backup, and each counts it. */
+export function purposeOf({ manual, schedules, startedAtMs }: BackupState, origin: string): BackupPurpose {
+  const due = manual === undefined ? schedules.filter(({ dueAtMs }) => dueAtMs <= startedAtMs) : [];
+  return { origin, scheduleIds: [...new Set(due.map(({ id }) => id))] };
 }
 
 export function started(state: NormalizedBackupState, now: UnixMs, manual?: BackupRun): NormalizedBackupState {
-  return { ...state, startedAtMs: now, runs: state.runs + 1, manual };
+  const running = { ...state, startedAtMs: now, runs: state.runs + 1, manual };
+  return { ...running, run: purposeOf(running, state.volume === "" ? STATE_ORIGIN : state.origin) };
 }
 
-/**
- * Only a scheduled backup is followed by retention. One made by hand often saves a damaged volume before a restore, and
- * must not remove the backup that is about to be restored.
- */
+/** Missed times are not made up. A manual backup of the home stands in for those that are due, but expires none. */
 export function succeeded(state: NormalizedBackupState, result: BackupResult, now: UnixMs): NormalizedBackupState {
-  const { dueAtMs, manual, startedAtMs } = state;
-  const ended = { ...state, ...result, startedAtMs: 0, manual: undefined, succeededAtMs: now, error: "" };
-  const standsIn = manual?.nodeId === "" && dueAtMs <= startedAtMs;
-  if (manual !== undefined && !standsIn) return { ...ended, needsCleanup: false };
-  const needsCleanup = manual === undefined && state.keep !== undefined;
-  return { ...ended, dueAtMs: nextDueAtMs(state, now), failures: 0, needsCleanup };
+  const { manual, startedAtMs } = state;
+  const needsListing = state.needsListing || (state.succeededAtMs === 0 && state.volume !== "");
+  const needsCleanup = needsListing || schedulesOfRun(state).some(({ schedule }) => schedule.keep !== undefined);
+  const ended = { ...state, ...result, ...IDLE, succeededAtMs: now, error: "", needsListing, needsCleanup };
+  if (manual !== undefined && manual.nodeId !== "") return ended;
+  const schedules = schedulesIn(state).map((each) =>
+    each.dueAtMs <= startedAtMs ? { ...each, dueAtMs: nextBackupAtMs(each.schedule, now) } : each,
+  );
+  return { ...withDueTimes(ended, schedules), failures: 0 };
 }
 
 export function failed(state: NormalizedBackupState, error: string, now: UnixMs): NormalizedBackupState {
   const failures = state.failures + (state.manual === undefined ? 1 : 0);
-  return { ...state, startedAtMs: 0, manual: undefined, needsCleanup: false, error, failedAtMs: now, failures };
+  return { ...state, ...IDLE, needsCleanup: false, error, failedAtMs: now, failures };
 }

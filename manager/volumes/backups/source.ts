@@ -29,14 +29,22 @@ export function currentCopies(tx: ReadTx, name: string): readonly NormalizedVolu
   return usable.some(({ hasData }) => hasData) ? usable.filter(({ hasData }) => hasData) : usable;
 }
 
+/** The current copies, narrowed to the homes of the services that have a schedule. */
+export function ownCopies(
+  tx: ReadTx,
+  { services, volume }: Pick<BackupState, "services" | "volume">,
+): readonly NormalizedVolumeCopy[] {
+  const all = currentCopies(tx, volume);
+  const own = all.filter(({ homeOf }) => homeOf.some((name) => services.includes(name)));
+  return own.length > 0 ? own : all;
+}
+
 export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "services" | "volume">): BackupSource {
-  const { manual, services, volume } = state;
+  const { manual, volume } = state;
   const busy = operationOn(tx, volume)?.message;
   if (busy !== undefined) return { kind: "waiting", reason: busy };
   const nodeId = manual?.nodeId ?? "";
-  const all = nodeId === "" ? currentCopies(tx, volume) : tx.volumes.byName(volume).filter((c) => c.nodeId === nodeId);
-  const own = all.filter(({ homeOf }) => homeOf.some((name) => services.includes(name)));
-  const found = own.length > 0 ? own : all;
+  const found = nodeId === "" ? ownCopies(tx, state) : tx.volumes.byName(volume).filter((c) => c.nodeId === nodeId);
   const [copy, ...others] = nodeId === "" ? [...found, ...replicaCopies(tx, volume, found)] : found;
   const impossible = (reason: string): BackupSource => ({ kind: "impossible", reason });
   if (copy === undefined)

@@ -1,50 +1,110 @@
-// Keeps one BackupState for each schedule.
+// Keeps the BackupStates in line with the schedules. A state outlives its schedules, as the volume's history.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
+import type { BackupState } from "../../../proto/gen/backups.ts";
+import {
+  nextBackupAtMs,
+  retentionOf,
+  schedulesIn,
+  printBackupSchedule,
+} from "../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../pass.ts";
-import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { isRunning, newState, nextDueAtMs } from "./runs.ts";
-import { type MergedSchedule, mergedSchedules, scheduleKey } from "./schedules.ts";
+import type { WriteTx } from "../../store/tx.ts";
+import { isRunning, newState, withDueTimes } from "./runs.ts";
+import { type OwnedSchedule, allSchedules } from "./schedules.ts";
+import { mountedVolumes } from "./users.ts";
 
-const UNSCHEDULED = { crons: [], services: [], stack: "", keep: undefined };
+/** Beyond this many states without a schedule, those with the oldest backups are removed. */
+export const UNSCHEDULED_MAX = 1_000;
 
 /** Returns false if the transaction is full. */
 export function syncStates(
   tx: WriteTx,
   { limit, newId, now }: { readonly limit: number; readonly newId: NewId; readonly now: UnixMs },
 ): boolean {
-  const schedules = new Map(mergedSchedules(tx));
-  for (const state of tx.backupStates.all()) {
-    const schedule = schedules.get(scheduleKey(state));
-    schedules.delete(scheduleKey(state));
-    const next = withSchedule(tx, state, { schedule: schedule ?? { ...state, ...UNSCHEDULED }, now });
-    const isOver = schedule === undefined && !isRunning(state) && (state.dueAtMs !== 0 || next.destinationId === "");
-    if (!isOver && equalValues(next, state)) continue;
-    if (!tx.fits(limit, [next])) return false;
-    if (isOver) tx.backupStates.remove(state.id);
-    else tx.backupStates.update(next);
+  const desired = Map.groupBy(allSchedules(tx), ({ schedule }) => schedule.volume);
+  const stored = Map.groupBy(tx.backupStates.all(), ({ volume }) => volume);
+  const isMounted = mountedVolumes(tx);
+  for (const volume of new Set([...stored.keys(), ...desired.keys()])) {
+    const states = stored.get(volume) ?? [];
+    const schedules = desired.get(volume) ?? [];
+    const growth = countOf(schedules) - countOf(states.flatMap(schedulesIn));
+    const added = distinct(schedules.map(({ schedule }) => schedule.destination))
+      .filter((name) => !states.some(({ destinationName }) => destinationName === name))
+      .map((destinationName) => newState({ id: newId(), destinationName, volume }));
+    for (const state of [...states, ...added]) {
+      const own = schedules.filter(({ schedule }) => schedule.destination === state.destinationName);
+      // A schedule that another one replaces, even for another destination, leaves no gap.
+      const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
+      const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
+      const isNeglected = endedAtMs !== 0 && (volume === "" || isMounted(volume));
+      const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
+      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, isNeglected };
+      if (equalValues(next, state)) continue;
+      if (!tx.fits(limit, [next])) return false;
+      tx.backupStates[added.includes(state) ? "create" : "update"](next);
+    }
   }
-  for (const schedule of schedules.values()) {
-    const { destinationName, volume } = schedule;
-    const state = withSchedule(tx, newState({ id: newId(), destinationName, volume }), { schedule, now });
+  return removeExcess(tx, limit);
+}
+
+function withSchedules(
+  state: NormalizedBackupState,
+  owned: readonly OwnedSchedule[],
+  now: UnixMs,
+): NormalizedBackupState {
+  const isLegacy = state.schedules.length === 0 && state.dueAtMs !== 0;
+  // Changing a schedule does not excuse a backup that is already due.
+  const owed = state.schedules.find(({ dueAtMs, id }) => dueAtMs <= now && !owned.some((each) => each.id === id));
+  const after = isLegacy ? Math.min(now, state.dueAtMs - 1) : now;
+  const schedules = owned.map((each) => ({
+    ...each,
+    dueAtMs:
+      (state.schedules.find(({ id }) => id === each.id) ?? owed)?.dueAtMs ?? nextBackupAtMs(each.schedule, after),
+  }));
+  const summary = summaryOf(owned);
+  return {
+    ...withDueTimes(state, schedules),
+    ...summary,
+    ...(isLegacy && equalValues(summary.crons, state.crons) ? { legacyScheduleIds: owned.map(({ id }) => id) } : {}),
+    ...(schedules.some(({ dueAtMs }) => dueAtMs <= now) ? {} : { failures: 0 }),
+    ...(owned.length === 0 && state.dueAtMs !== 0 ? { error: "" } : {}),
+    ...(owned.some(({ schedule }) => schedule.keep !== undefined) ? {} : { cleanupError: "" }),
+  };
+}
+
+function summaryOf(owned: readonly OwnedSchedule[]): Pick<BackupState, "crons" | "keep" | "services" | "stack"> {
+  const keeps = owned.map(({ schedule }) => schedule.keep);
+  const keepsAll = keeps.length === 0 || keeps.includes(undefined);
+  return {
+    crons: distinct(owned.map(({ schedule }) => schedule.cron)),
+    services: distinct(owned.map(({ service }) => service)).filter((name) => name !== ""),
+    // An admin's schedule has no stack, and sorts first.
+    stack: distinct(owned.map(({ stack }) => stack))[0] ?? "",
+    keep: keepsAll ? undefined : retentionOf((rule) => Math.max(...keeps.map((keep) => keep?.[rule] ?? 0))),
+  };
+}
+
+function removeExcess(tx: WriteTx, limit: number): boolean {
+  const excess = tx.backupStates
+    .all()
+    .filter((state) => state.dueAtMs === 0 && !isRunning(state))
+    .sort((a, b) => Number(b.isNeglected) - Number(a.isNeglected) || b.succeededAtMs - a.succeededAtMs)
+    .filter(({ destinationId }, index) => destinationId === "" || index >= UNSCHEDULED_MAX);
+  for (const state of excess) {
     if (!tx.fits(limit, [state])) return false;
-    tx.backupStates.create(state);
+    tx.backupStates.remove(state.id);
   }
   return true;
 }
 
-function withSchedule(
-  tx: ReadTx,
-  state: NormalizedBackupState,
-  { now, schedule }: { readonly schedule: MergedSchedule; readonly now: UnixMs },
-): NormalizedBackupState {
-  const { crons, keep, services, stack } = schedule;
-  const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
-  // Changing a schedule does not excuse a backup that is already due.
-  const isOwed = crons.length > 0 && state.dueAtMs !== 0 && state.dueAtMs <= now;
-  const due = isOwed || equalValues(crons, state.crons) ? {} : { dueAtMs: nextDueAtMs(schedule, now), failures: 0 };
-  const cleanup = keep === undefined ? { needsCleanup: false, cleanupError: "" } : {};
-  return { ...state, crons, keep, services, stack, destinationId, ...due, ...cleanup };
+/** A stack file gives one schedule to every service that writes to the volume. Those count once. */
+function countOf(owned: readonly OwnedSchedule[]): number {
+  return new Set(owned.map(({ schedule }) => printBackupSchedule(schedule))).size;
+}
+
+function distinct(values: readonly string[]): readonly string[] {
+  return [...new Set(values)].sort();
 }

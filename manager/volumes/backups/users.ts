@@ -3,6 +3,7 @@
 import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { mountedBy } from "../moves/tasks.ts";
@@ -34,6 +35,20 @@ export function ownersOf(tx: ReadTx, name: string): readonly VolumeOwner[] {
       }),
     )
     .sort((a, b) => a.service.spec.name.localeCompare(b.service.spec.name));
+}
+
+/** Returns a function that says whether any service mounts a volume, even read-only. */
+export function mountedVolumes(tx: ReadTx): (name: string) => boolean {
+  const mounts = tx.services
+    .all()
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap((service) => service.spec.task.container.mounts.map((mount) => ({ service, mount })));
+  const names = new Set(mounts.map(({ mount }) => mount.source));
+  const templates = mounts.filter(({ mount }) => isTemplate(mount.source));
+  return (name) =>
+    names.has(name) ||
+    (tx.volumes.byName(name).some(({ stale }) => !stale) &&
+      templates.some(({ mount, service }) => slotOfVolume(service, mount, name) !== undefined));
 }
 
 /** The tasks that have, or are about to have, a container on this copy. */

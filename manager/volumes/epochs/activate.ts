@@ -7,8 +7,10 @@ import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import type { VolumeActivation } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { putCopies, withHome } from "../copies.ts";
+import { originFrom, withNewOrigin } from "../origin.ts";
 import { activateJob, epochJobsOf } from "./jobs.ts";
 
 export interface ActivateOptions {
@@ -63,7 +65,11 @@ function plan(
     (other) => previous.includes(other) || (lineageOf(other) === lineage && isCurrent(other)),
   );
   const names = [...new Set([...services, ...replaced.flatMap(({ homeOf }) => homeOf)])];
-  const current = { ...copy, activation, retirement: undefined, hasData: true, missing: false };
+  const source = replaced.find((other) =>
+    stagedId === "" ? isReplica(copy) && lineageOf(other) === lineage : isMoved(tx, other, copy.nodeId),
+  );
+  const data = source === undefined ? (copy.stale ? withNewOrigin(copy, now) : {}) : originFrom(source);
+  const current = { ...copy, ...data, activation, retirement: undefined, hasData: true, missing: false };
   const { needs } = tx.volumeRestores.get(stagedId) ?? replaced[0] ?? copy;
   const home = withHome(tx, current, names).flatMap((each) => (each.id === copy.id ? [{ ...each, needs }] : []));
   const retired = replaced.map((other) => ({

@@ -2,6 +2,8 @@
 // the CLI all use this rule.
 
 import type { UnixMs } from "../../base/clock.ts";
+import { printDecimalBytes } from "../../base/units.ts";
+import type { ListedBackup } from "../../gen/backup-control.ts";
 import type { BackupState } from "../../gen/backups.ts";
 import { nextBackupAtMs } from "./backup-schedule.ts";
 
@@ -38,14 +40,24 @@ export function backupSubject({ volume }: Pick<BackupState, "volume">): string {
 }
 
 /** When the next scheduled backup starts, or the one that failed is tried again. Undefined without a schedule. */
-export function nextAttemptAtMs({ crons, dueAtMs, failedAtMs, failures }: BackupState): UnixMs | undefined {
+export function nextAttemptAtMs(state: BackupState): UnixMs | undefined {
+  const { crons, dueAtMs, failedAtMs, failures, schedules } = state;
   if (dueAtMs === 0) return undefined;
   if (failures === 0) return dueAtMs;
   const retryAtMs = failures > RETRIES_MAX ? Infinity : failedAtMs + RETRY_FIRST_MS * 2 ** (failures - 1);
-  return Math.min(retryAtMs, ...crons.map((cron) => nextBackupAtMs(cron, failedAtMs)));
+  const times =
+    schedules.length > 0 ? schedules.flatMap(({ schedule }) => schedule ?? []) : crons.map((cron) => ({ cron }));
+  return Math.min(retryAtMs, ...times.map((each) => nextBackupAtMs(each, failedAtMs)));
 }
 
 /** The first characters of a backup's ID, as restic shows them. */
 export function shortBackupId(id: string): string {
   return id.slice(0, 8);
+}
+
+/** What tells one backup of a volume from another. */
+export function describeBackup({ createdAtMs, id, isDamaged, isOwn, node, sizeBytes }: ListedBackup): string {
+  const time = new Date(createdAtMs).toISOString().replace(/\.\d+/, "");
+  const notes = `${isOwn ? "" : ", by an earlier or another cluster"}${isDamaged ? ", damaged" : ""}`;
+  return `${shortBackupId(id)} (${time}, ${printDecimalBytes(sizeBytes)}, on ${node}${notes})`;
 }

@@ -4,10 +4,11 @@
 import type { UnixMs } from "../../base/clock.ts";
 import { SwarmError } from "../../base/errors.ts";
 import type { BackupRetention, BackupSchedule } from "../../gen/backup-specs.ts";
+import type { BackupState, ScheduleState } from "../../gen/backups.ts";
 import { type Mount, Mount_Type, type ServiceSpec } from "../../gen/specs.ts";
 import { parseCron } from "../../parse/cron.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
-import { nextRun } from "../service/cron-next.ts";
+import { nextRun, zoneOffset } from "../service/cron-next.ts";
 import { isGlobal, isJob } from "../service/mode.ts";
 import { isPerNode, isPerSlot, isSingleReplica, storageKindOf } from "./storage.ts";
 
@@ -19,9 +20,18 @@ export function backupSchedulesOf({ backups }: Pick<ServiceSpec, "backups">): re
   return backups?.schedules ?? [];
 }
 
-/** The first run after `after`, in UTC. Throws InvalidArgument. */
-export function nextBackupAtMs(cron: string, after: UnixMs): UnixMs {
-  const next = nextRun(parseCron(cron), { offset: () => 0, after });
+export type NormalizedScheduleState = ScheduleState & { readonly schedule: BackupSchedule };
+
+/** Empty while the leader is 0.3.0. */
+export function schedulesIn({ schedules }: Pick<BackupState, "schedules">): readonly NormalizedScheduleState[] {
+  return schedules.filter((each): each is NormalizedScheduleState => each.schedule !== undefined);
+}
+
+export type BackupTimes = Pick<BackupSchedule, "cron" | "timeZone">;
+
+/** The first run after `after`. Throws InvalidArgument. */
+export function nextBackupAtMs({ cron, timeZone = "" }: BackupTimes, after: UnixMs): UnixMs {
+  const next = nextRun(parseCron(cron), { offset: zoneOffset(timeZone), after });
   if (next === undefined) throw new SwarmError("InvalidArgument", `invalid schedule "${cron}": it matches no date`);
   return next;
 }
@@ -42,8 +52,8 @@ export function printRetention(keep: BackupRetention | undefined): string {
   return texts.length === 0 ? "all" : texts.join(", ");
 }
 
-export function printBackupSchedule({ cron, destination, keep, volume }: BackupSchedule): string {
-  return `${volume} to ${destination} at "${cron}", keeping ${printRetention(keep)}`;
+export function printBackupSchedule({ cron, destination, keep, timeZone, volume }: BackupSchedule): string {
+  return `${volume} to ${destination} at "${cron}"${timeZone ? ` (${timeZone})` : ""}, keeping ${printRetention(keep)}`;
 }
 
 /** Says why the service cannot schedule backups of the volume with this mount source. Undefined if it can. */

@@ -32,6 +32,25 @@ export const BACKUPS: Feature = {
   otherwise: "refuse",
 };
 
+/** An older manager drops them. The next leader derives them again, or begins a new series. */
+const BACKUP_SERIES: Feature = {
+  level: 4,
+  what: "a series of backups",
+  fields: [
+    ...["BackupState.schedules", "BackupState.run?", "BackupState.origin", "BackupState.earlier?"],
+    ...["BackupState.needsListing", "BackupState.legacyScheduleIds", "BackupState.endedAtMs"],
+    ...["BackupState.isNeglected", "Volume.origin?", "Volume.restoredFrom?"],
+  ],
+  otherwise: "store",
+};
+
+const BACKUP_TIME_ZONE: Feature = {
+  level: 4,
+  what: "a time zone for backups",
+  fields: ["BackupDestination.schedules.timeZone?", "ServiceSpec.backups.schedules.timeZone?"],
+  otherwise: "refuse",
+};
+
 const PLUGINS: Feature = {
   level: 3,
   what: "a volume plugin",
@@ -41,4 +60,12 @@ const PLUGINS: Feature = {
   onNodes: true,
 };
 
-export const VOLUME_FEATURES: readonly Feature[] = [VOLUME_SUPPORT, PLUGINS, VOLUME_JOBS, VOLUME_PLACEMENT, BACKUPS];
+export const VOLUME_FEATURES: readonly Feature[] = [
+  VOLUME_SUPPORT,
+  PLUGINS,
+  VOLUME_JOBS,
+  VOLUME_PLACEMENT,
+  BACKUPS,
+  BACKUP_SERIES,
+  BACKUP_TIME_ZONE,
+];

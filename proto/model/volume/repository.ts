@@ -1,7 +1,7 @@
 // What the leader needs from a restic repository. The daemon gives the manager an implementation.
 
 import { invalid, isSwarmError } from "../../base/errors.ts";
-import type { BackupRepository, BackupRetention } from "../../gen/backup-specs.ts";
+import type { BackupRepository } from "../../gen/backup-specs.ts";
 
 /** One backup. Every node can write to the repository, so the text is validated but not authenticated. */
 export interface StoredBackup {
@@ -57,22 +57,12 @@ export interface Repositories {
   removeKey(repository: BackupRepository, passphrase: string, signal: AbortSignal): Promise<void>;
   /** Lists the backups of all clusters. `volume` is a name, "" for the cluster's state, or undefined for both. */
   list(repository: BackupRepository, volume: string | undefined, signal: AbortSignal): Promise<BackupListing>;
-  /**
-   * Applies retention to the backups of one volume ("" for the cluster's state) in `repository.series`, and returns how
-   * many it removed. Backups of an empty volume never displace others. A retention without rules keeps everything.
-   */
-  forget(repository: BackupRepository, rule: RetentionRule, signal: AbortSignal): Promise<number>;
+  /** Removes backups, the last ones first if there are many, and returns how many it removed. */
+  forget(repository: BackupRepository, ids: readonly string[], signal: AbortSignal): Promise<number>;
   /** Frees the space of removed backups. Backups wait for it, so call it at most daily. */
   prune(repository: BackupRepository, signal: AbortSignal): Promise<void>;
   storeState(repository: BackupRepository, state: SealedState, signal: AbortSignal): Promise<StoredState>;
   fetchState(repository: BackupRepository, id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
-}
-
-export interface RetentionRule {
-  readonly volume: string;
-  readonly keep: BackupRetention;
-  /** If set, only the backups with this `stack` count and can be removed. */
-  readonly stack?: string;
 }
 
 export type StoredState = Pick<StoredBackup, "id" | "sizeBytes">;

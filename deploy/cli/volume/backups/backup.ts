@@ -42,7 +42,7 @@ export async function backUp(context: Context, name: string | undefined, options
   if (schedule === undefined) return backUpNow(context, volume, options);
   const cron = schedule === "none" ? "" : schedule;
   // An empty value would remove the schedule.
-  if (schedule !== "none") nextBackupAtMs(schedule, 0);
+  if (schedule !== "none") nextBackupAtMs({ cron }, 0);
   const keep = retentionOf(countOf);
   const request = { volume, cron, keep, destination: options.to ?? "" };
   const control = await context.control();

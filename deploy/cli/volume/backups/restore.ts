@@ -9,6 +9,7 @@ import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { type Context, print } from "../../context.ts";
 import { nodeRef } from "../../node/ref.ts";
 import { warnAll } from "../cluster.ts";
+import { withChosenBackup } from "./choose.ts";
 import { ago } from "./list.ts";
 import { REPOSITORY_TIMEOUT_MS, follow } from "./progress.ts";
 
@@ -42,7 +43,9 @@ export async function restore(context: Context, volume: string, options: Restore
     overwrite,
     nodeRef: await nodeRef(context, options.node ?? ""),
   };
-  const response = await control.restoreVolume(request, { signal, timeoutMs: REPOSITORY_TIMEOUT_MS });
+  const response = await withChosenBackup(context, (chosen) =>
+    control.restoreVolume({ ...request, ...chosen }, { signal, timeoutMs: REPOSITORY_TIMEOUT_MS }),
+  );
   const { backup = ListedBackup.create(), restore: { hostname, id, services } = VolumeRestore.create() } = response;
   const about = `${printDecimalBytes(backup.sizeBytes)}, created ${ago(backup.createdAtMs, context.now()).toLowerCase()}`;
   print(context, `Restoring volume ${target} on ${hostname} from backup ${shortBackupId(backup.id)} (${about}).`);

@@ -12,7 +12,7 @@ const longForm = fields({ destination: text, schedule, keep });
 function schedule(field: Field): string {
   const cron = text(field);
   const hasVariable = !field.reading.interpolates && cron.includes("$");
-  if (!hasVariable) withErrorContext(field.node.at, pathOf(field), () => nextBackupAtMs(cron, 0));
+  if (!hasVariable) withErrorContext(field.node.at, pathOf(field), () => nextBackupAtMs({ cron }, 0));
   return cron;
 }
 

@@ -1,4 +1,4 @@
-// The rules around restic that need no program: retention, tags, its confinement, its errors and a backup's manifest.
+// The rules around restic that need no program: tags, its confinement, its errors and a backup's manifest.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -9,10 +9,9 @@ import { test } from "node:test";
 import { parseManifest, restoredVolume } from "../../../../agent/volume/backup/manifest.ts";
 import { resticFailure, stoppedFailure } from "../../../../agent/volume/restic/failure.ts";
 import { checkRepository, resticProgram } from "../../../../agent/volume/restic/program.ts";
-import { expiredBackups } from "../../../../agent/volume/restic/retention.ts";
 import { backupOf, tagsOf } from "../../../../agent/volume/restic/tags.ts";
 import { Workspace } from "../../../../agent/volume/restic/workspace.ts";
-import { BackupRepository, BackupRetention } from "../../../../proto/gen/backup-specs.ts";
+import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { type StoredBackup, isRepositoryBusy } from "../../../../proto/model/volume/repository.ts";
 
@@ -28,36 +27,6 @@ function backup(time: string, changes: Partial<StoredBackup> = {}): StoredBackup
     ...{ clusterId: "c1", series: "s1", sizeBytes: 9, entries: 2, capacityBytes: 0, ...changes },
   };
 }
-
-function kept(backups: readonly StoredBackup[], keep: Partial<BackupRetention>): readonly string[] {
-  const rule = { volume: "db", stack: "shop", series: "s1", nowMs: Date.parse("2025-01-07T00:00Z") };
-  const expired = expiredBackups(backups, { ...rule, keep: BackupRetention.create(keep) });
-  return backups.filter((each) => !expired.includes(each)).map(({ id }) => id);
-}
-
-test("retention keeps the newest backup of each period that has one", () => {
-  const [monday, earlier, sunday, newYear, december, june] = [
-    ...["2025-01-06T00:30", "2025-01-06T00:00", "2025-01-05T23:59"],
-    ...["2025-01-01T12:00", "2024-12-30T12:00", "2024-06-01T12:00"],
-  ] as const;
-  const all = [monday, earlier, sunday, newYear, december, june].map((time) => backup(time));
-  assert.equal(kept(all, {}).length, 6);
-  assert.deepEqual(kept(all, { last: 2 }), [monday, earlier]);
-  assert.deepEqual(kept(all, { hourly: 2 }), [monday, sunday]);
-  assert.deepEqual(kept(all, { daily: 3 }), [monday, sunday, newYear]);
-  assert.deepEqual(kept(all, { weekly: 3 }), [monday, sunday, june]);
-  assert.deepEqual(kept(all, { monthly: 9 }), [monday, december, june]);
-  assert.deepEqual(kept(all, { yearly: 2, last: 2 }), [monday, earlier, december]);
-});
-
-test("a backup of another kind neither displaces a good one nor is removed by it", () => {
-  const [newer, older] = ["2025-01-06T00:00", "2025-01-05T00:00"] as const;
-  for (const other of [{ entries: 0 }, { series: "s0" }, { stack: "" }, { volume: "db2" }]) {
-    assert.deepEqual(kept([backup(newer, other), backup(older)], { last: 1 }), [newer, older]);
-    assert.deepEqual(kept([backup(newer), backup(older, other)], { last: 1 }), [newer, older]);
-  }
-  assert.equal(kept([backup("2031-01-01T00:00"), backup(newer)], { last: 1 }).length, 2, "from a wrong clock");
-});
 
 test("tags describe a backup, and other snapshots are ignored", () => {
   const stored = backup("2025-01-06T00:00", { id: "a".repeat(64), capacityBytes: 2 ** 40 });

@@ -100,7 +100,7 @@ test("volume backup succeeds only if the backup exists", async (t) => {
   await cluster.fails("backup data --schedule nightly", /invalid schedule/);
   await cluster.fails("backup data --schedule none", /has no schedule/);
   await cluster.pass(3_600_000);
-  assert.equal(cluster.view.backupStates.count(), 0);
+  assert.deepEqual([cluster.state("data").error, cluster.state("data").snapshotId], ["", cluster.backups[0]?.id]);
 });
 
 test("volume backup waits for one that started earlier, and then makes its own", async (t) => {

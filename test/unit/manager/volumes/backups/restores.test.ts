@@ -177,13 +177,11 @@ test("in a rebuilt cluster, a task's volumes are restored together where it can 
 test("the newest backup with files is the default, and the mount's size is passed on", async (t) => {
   const cluster = await BackupCluster.open(t);
   await cluster.fails("restore data", /volume data has no backups/);
-  const ids = [{}, {}, { series: "other" }, { entries: 0 }].map((more) =>
-    cluster.addBackup({ volume: "data", ...more }),
-  );
+  const ids = [{}, {}, { entries: 0 }, { entries: 0 }].map((more) => cluster.addBackup({ volume: "data", ...more }));
   cluster.createService("db", specOf("db", [local("data", { volumeOptions: { size: "1G" } })], { replicas: 0 }));
   for (const id of ["a", "b", "c"]) cluster.silent.add(id);
   const { err } = await cluster.cli("restore data -d");
-  assert.match(err, /of an empty volume and were skipped[^]*by another cluster/);
+  assert.match(err, /of an empty volume and were skipped/);
   assert.deepEqual([restoreWork(cluster).snapshotId, restoreWork(cluster).options], [ids[1], { size: "1G" }]);
   await cluster.ok("restore data --cancel");
   await cluster.fails("restore data --backup 0000000", /is ambiguous/);
@@ -192,12 +190,13 @@ test("the newest backup with files is the default, and the mount's size is passe
   assert.equal(restoreWork(cluster).snapshotId, ids[2]);
 });
 
-test("a rebuilt cluster prefers its earlier backups to a newer one of another cluster", async (t) => {
+test("a rebuilt cluster does not choose between its earlier backups and another cluster's", async (t) => {
   const cluster = await BackupCluster.open(t);
   const clusterId = cluster.view.clusters.all()[0]?.id ?? "";
   const own = cluster.addBackup({ volume: "data", series: "earlier", clusterId });
   cluster.addBackup({ volume: "data", series: "other", clusterId: "another" });
   for (const id of ["a", "b", "c"]) cluster.silent.add(id);
-  assert.match((await cluster.cli("restore data -d")).err, /by another cluster/);
+  await cluster.fails("restore data -d", /several series.* 00000002 .* 00000001 /);
+  await cluster.ok("restore data -d --backup 00000001");
   assert.equal(restoreWork(cluster).snapshotId, own);
 });

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { BackupPass } from "../../../../../manager/volumes/backups/backup-pass.ts";
+import { lastBackupOf } from "../../../../../manager/volumes/backups/history.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { BackupRetention, BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
@@ -167,7 +168,7 @@ test("no scheduled backup starts while a restored state is held", async (t) => {
   assert.equal(backupHealthOf(cluster.state("data"), cluster.nowMs), "overdue");
 });
 
-test("a service's template covers each slot, and its states go with it", async (t) => {
+test("a service's template covers each slot, and the history outlives it", async (t) => {
   const cluster = await BackupCluster.open(t);
   const source = "data2{{.Task.Slot}}";
   cluster.start("db", [local(source), local("other{{.Task.Slot}}")], { replicas: 2, ...hourly(source) });
@@ -176,6 +177,13 @@ test("a service's template covers each slot, and its states go with it", async (
   await cluster.fails("destination rm disk", /in use: remove the schedules of db from the stack file/);
   cluster.removeService("db");
   await cluster.pass();
+  await cluster.pass(48 * HOUR_MS);
+  assert.equal(cluster.backups.length, 2);
+  assert.equal(
+    lastBackupOf(cluster.view, "data21")?.snapshotId,
+    cluster.backups.find(({ volume }) => volume === "data21")?.id,
+  );
+  await cluster.ok("destination rm disk");
   assert.deepEqual(cluster.view.backupStates.all(), []);
 });
 
@@ -187,14 +195,16 @@ test("a schedule whose destination is gone fails", async (t) => {
   assert.match(cluster.state("data").error, /backup destination disk does not exist/);
 });
 
-test("retention follows only scheduled backups, spares other stacks, and prunes daily", async (t) => {
+test("retention spares manual backups and other stacks, and prunes daily", async (t) => {
   const cluster = await scheduled(t, "--keep-last 1");
-  const foreign = cluster.addBackup({ volume: "data", stack: "bank" });
+  cluster.addBackup({ volume: "data", stack: "bank" });
   await cluster.ok("backup data");
   await cluster.ok("backup data");
   assert.equal(cluster.backups.length, 3);
+  const spared = cluster.backups.map(({ id }) => id);
   const prunes = (): number => cluster.calls.filter((call) => call === "prune").length;
   for (const [ms, count] of [
+    [HOUR_MS, 0],
     [HOUR_MS, 1],
     [HOUR_MS, 1],
     [23 * HOUR_MS, 2],
@@ -202,13 +212,13 @@ test("retention follows only scheduled backups, spares other stacks, and prunes 
     await cluster.pass(ms);
     assert.deepEqual(
       cluster.backups.map(({ id }) => id),
-      [foreign, cluster.state("data").snapshotId],
+      [...spared, cluster.state("data").snapshotId],
     );
     assert.equal(prunes(), count);
   }
 });
 
-test("of two schedules for one volume, the wider retention applies", async (t) => {
+test("an older leader finds the wider retention of two schedules", async (t) => {
   const cluster = await BackupCluster.open(t);
   cluster.start("db", [local("data")], hourly("data", { last: 1, daily: 2 }));
   await cluster.ok("backup data --schedule @daily --keep-last 3");

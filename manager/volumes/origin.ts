@@ -1,0 +1,55 @@
+// The origin of a copy says where and when its data began, empty or from a backup. It follows the data through moves and
+// failovers, and names the series of its backups.
+
+import { hash } from "node:crypto";
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+
+/** The cluster's state has only one origin. */
+export const STATE_ORIGIN = "state";
+
+/** Data that is still in its first copy needs no stored origin, so every manager derives the same one. */
+export function originOf(copy: NormalizedVolumeCopy): string {
+  return copy.origin ?? originText("new", copy, copy.meta.createdAtMs);
+}
+
+/** For a copy that was created again, or that returns to use with outdated data. */
+export function withNewOrigin(copy: NormalizedVolumeCopy, now: UnixMs): NormalizedVolumeCopy {
+  const origin = originText("new", copy, Math.max(now, beganAtMs(originOf(copy)) + 1));
+  return { ...copy, origin, restoredFrom: undefined };
+}
+
+/** The fields of a copy that continues `source`. */
+export function originFrom(source: NormalizedVolumeCopy): Pick<NormalizedVolumeCopy, "origin" | "restoredFrom"> {
+  return { origin: originOf(source), restoredFrom: source.restoredFrom };
+}
+
+export function restoredOrigin(copy: NormalizedVolumeCopy, atMs: UnixMs): string {
+  return originText("restored", copy, atMs);
+}
+
+export function isRestored(origin: string): boolean {
+  return origin.startsWith("restored-");
+}
+
+export function isLater(origin: string, { than }: { readonly than: string }): boolean {
+  return beganAtMs(origin) > beganAtMs(than);
+}
+
+/** Whether a backup that names no origin was made on this origin's node after its data began. */
+export function isMadeFrom(origin: string, backup: { readonly node: string; readonly createdAtMs: UnixMs }): boolean {
+  if (origin === STATE_ORIGIN) return true;
+  return origin.endsWith(shortHash(backup.node)) && backup.createdAtMs >= beganAtMs(origin);
+}
+
+export function shortHash(text: string): string {
+  return hash("sha256", text).slice(0, 8);
+}
+
+function originText(kind: "new" | "restored", { hostname, nodeId }: NormalizedVolumeCopy, atMs: UnixMs): string {
+  return [kind, Math.floor(atMs).toString(36), nodeId.slice(0, 4) + shortHash(hostname)].join("-");
+}
+
+function beganAtMs(origin: string): UnixMs {
+  return Number.parseInt(origin.split("-")[1] ?? "0", 36);
+}
