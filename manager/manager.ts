@@ -246,6 +246,7 @@ export class Manager implements GroupManager {
           alerts: this.alerts,
           acmeHttp: this.#options.acmeHttp,
           repositories: this.#options.repositories,
+          imageExporter: this.#options.imageExporter,
           advertiseAddr,
           redis,
           clock,

@@ -21,6 +21,7 @@ import type { TunnelPing } from "./leader/host-probe.ts";
 import type { ManagerNetwork } from "./rpc/network.ts";
 import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
+import type { ImageExporter } from "../proto/model/image/backup.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
@@ -48,6 +49,7 @@ export interface GroupManagerOptions {
   readonly verifyImage?: VerifyImage | undefined;
   /** If unset, backup destinations cannot be used. */
   readonly repositories?: Repositories | undefined;
+  readonly imageExporter?: ImageExporter | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -144,6 +144,7 @@ export function managerOptions(
     acmeHttp: acmeRequester(clock, environment),
     redis: options.components.redis,
     repositories: options.components.repositories,
+    imageExporter: options.components.images,
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,
     random,

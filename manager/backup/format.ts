@@ -17,6 +17,8 @@ export interface BackupHeader {
   /** The log index at which the state was saved. */
   readonly index: number;
   readonly createdAtMs: number;
+  /** The digest of the list of images that are stored beside the state, in a repository. */
+  readonly imageCatalog?: string | undefined;
 }
 
 export interface Backup extends BackupHeader {
@@ -37,8 +39,8 @@ export function* encodeBackup(
     digest.update(bytes);
     return bytes;
   };
-  const { clusterId, createdAtMs, index } = header;
-  const text = Buffer.from(JSON.stringify({ version: VERSION, clusterId, index, createdAtMs }));
+  const { clusterId, createdAtMs, imageCatalog, index } = header;
+  const text = Buffer.from(JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog }));
   yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
     for (let from = 0; from < piece.byteLength; from += CHUNK_BYTES_MAX) {
@@ -80,14 +82,19 @@ function parseHeader(text: Buffer): BackupHeader {
   } catch (error) {
     throw invalidBackup(`its header cannot be read: ${errorText(error)}`);
   }
-  const { clusterId, createdAtMs, index, version } = header;
+  const { clusterId, createdAtMs, imageCatalog, index, version } = header;
   if (version !== VERSION)
     throw invalidBackup(
       `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
     );
   if (typeof clusterId !== "string" || !Number.isSafeInteger(index) || !Number.isSafeInteger(createdAtMs))
     throw invalidBackup("its header lacks the cluster id, log index or creation time");
-  return { clusterId, createdAtMs: createdAtMs as number, index: index as number };
+  return {
+    clusterId,
+    createdAtMs: createdAtMs as number,
+    index: index as number,
+    ...(typeof imageCatalog === "string" && { imageCatalog }),
+  };
 }
 
 /** Reads exact byte counts from a stream of chunks and hashes what it has read. */

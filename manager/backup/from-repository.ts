@@ -35,16 +35,18 @@ export async function fetchClusterState(
   const listed = choose((await repositories.list(repository, "", signal)).backups, ref);
   const chunks = await Array.fromAsync(repositories.fetchState(repository, listed.id, signal));
   const name = `backup ${listed.id.slice(0, 8)}`;
-  const { clusterId, createdAtMs, index } = await authenticate(chunks, passphrase).catch((error: unknown) => {
-    if (!isSwarmError(error, "InvalidArgument")) throw error;
-    const why = "it may be forged, or older than a change of the passphrase";
-    throw preconditionError(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
-  });
+  const { clusterId, createdAtMs, imageCatalog, index } = await authenticate(chunks, passphrase).catch(
+    (error: unknown) => {
+      if (!isSwarmError(error, "InvalidArgument")) throw error;
+      const why = "it may be forged, or older than a change of the passphrase";
+      throw preconditionError(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
+    },
+  );
   if (ref === "" && (clusterId !== listed.clusterId || listed.createdAtMs - createdAtMs > UPLOAD_DELAY_MS_MAX))
     throw preconditionError(
       `${name} is listed as the newest, but holds the state of cluster ${clusterId} from ${new Date(createdAtMs).toISOString()}: a node may have uploaded it again; ${LIST}`,
     );
-  return { id: listed.id, clusterId, createdAtMs, index, chunks };
+  return { id: listed.id, clusterId, createdAtMs, index, imageCatalog, chunks };
 }
 
 function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {

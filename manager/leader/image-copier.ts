@@ -1,10 +1,7 @@
 // Maintains a second copy of every pinned image that is not in a registry, so that its service survives the loss of one
 // node. Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
 
-import { withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
-import type { Clock } from "../../proto/base/clock.ts";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -16,13 +13,10 @@ import { levelOfVersion } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
-import { type SendImageDeps, sendImageToNode } from "../control/images/send-image.ts";
-import type { ImageSources } from "../dispatcher/images/sources.ts";
+import { REPORTS_MS, type TransferDeps, haveAllReported, transferImage } from "../images/transfer.ts";
 import { imageNeeds } from "../store/image-needs.ts";
 
-export interface ImageCopierOptions extends Pick<SendImageDeps, "store" | "streams"> {
-  readonly sources: ImageSources;
-  readonly clock: Clock;
+export interface ImageCopierOptions extends TransferDeps {
   readonly random: Random;
   readonly logger: Logger;
 }
@@ -44,10 +38,7 @@ interface Attempts {
 
 /** Debounce delay. The service's own tasks often create the second copy. */
 const COLLECT_MS = 500;
-/** How long a new leader waits for all nodes to report, because one of them may have the second copy. */
-const REPORTS_MS = 15_000;
 const COPIES_AT_ONCE = 2;
-const COPY_MS_MAX = 30 * 60_000;
 const RETRY_FIRST_MS = 2_000;
 const RETRY_MAX_MS = 5 * 60_000;
 /** Nodes from this level on keep needed images when they prune. */
@@ -89,20 +80,13 @@ export class ImageCopier {
       for (;;) {
         await this.#changed.wait(stop).finally(cancelTimer);
         await clock.sleep(COLLECT_MS, stop);
-        const isEarly = clock.monotonicMs() < reportsDueMs && !this.#haveAllReported();
+        const isEarly = clock.monotonicMs() < reportsDueMs && !haveAllReported(this.#options);
         const dueMs = isEarly ? reportsDueMs : this.#startCopies(group);
         cancelTimer =
           dueMs === Infinity ? undefined : clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => this.wake());
       }
     });
     await group.join().finally(unsubscribe);
-  }
-
-  #haveAllReported(): boolean {
-    const { sources, store } = this.#options;
-    return [...store.view().nodes.all()].every(
-      ({ id, status }) => status.state === NodeStatus_State.DOWN || sources.takesPart(id),
-    );
   }
 
   /** Returns the time of the next retry. */
@@ -179,20 +163,10 @@ export class ImageCopier {
   }
 
   async #copy({ digest, repository }: SingleCopy, node: NormalizedNode, signal: AbortSignal): Promise<void> {
-    const { clock, logger, sources, store, streams } = this.#options;
+    const { logger } = this.#options;
     // A reference by digest does not move any tag on the node.
     const image = { digest, name: `${repository}@${digest}`, isReplica: true };
-    let error = "";
-    try {
-      await withDeadline({ clock, ms: COPY_MS_MAX, what: "copying the image", parent: signal }, async (until) => {
-        for await (const message of sendImageToNode({ store, streams, imageRights: sources }, { image, node }, until))
-          error = message.error;
-      });
-    } catch (failure) {
-      signal.throwIfAborted();
-      if (!isSwarmError(failure)) throw failure;
-      error = errorText(failure);
-    }
+    const error = await transferImage(this.#options, { image, node }, signal);
     const fields = { image: image.name, node: nodeName(node) };
     if (error === "") logger.info("copied an image that is not in a registry to a second node", fields);
     else

@@ -10,6 +10,7 @@ import type { NodeCaService } from "../../proto/gen/ca.ts";
 import type { RaftMembershipService } from "../../proto/gen/raft.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
+import type { ImageExporter } from "../../proto/model/image/backup.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Alerts } from "../alerts/alerts.ts";
@@ -36,6 +37,8 @@ import type { GroupLog } from "../membership/group-log.ts";
 import type { History } from "../history/types.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
+import { withBackupImages } from "../images/backup.ts";
+import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
@@ -58,6 +61,7 @@ export interface LeaderServicesOptions {
   readonly acmeHttp?: AcmeHttp | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
   readonly repositories?: Repositories | undefined;
+  readonly imageExporter?: ImageExporter | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -78,6 +82,7 @@ export class LeaderServices {
   readonly membership: Handlers<RaftMembershipService>;
   readonly #options: LeaderServicesOptions;
   readonly #leader: ReconcileLoop;
+  readonly #transfers: TransferDeps;
   readonly #imageCopier: ImageCopier;
   readonly #autoscaler: Autoscaler;
   readonly #over: AbortController = new AbortController();
@@ -117,10 +122,8 @@ export class LeaderServices {
       ...{ store, clock, random, streams, ownAddr, hasMovingTasks, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
     });
-    this.#imageCopier = new ImageCopier({
-      ...{ store, streams, clock, random, logger: logger.child("images") },
-      sources: this.imageSources,
-    });
+    this.#transfers = { store, streams, clock, sources: this.imageSources };
+    this.#imageCopier = new ImageCopier({ ...this.#transfers, random, logger: logger.child("images") });
     this.#autoscaler = new Autoscaler({
       ...{ store, streams, clock, advisor, routers: this.dispatcher.routerReports },
       wakePasses: () => this.#leader.wake(),
@@ -194,7 +197,7 @@ export class LeaderServices {
       ...outside(clock, this.#options.acmeHttp),
     });
     group.spawn((stop) => issuer.run(stop));
-    const { redis, history, repositories } = this.#options;
+    const { redis, history, imageExporter: exporter, repositories } = this.#options;
     if (repositories !== undefined) {
       const backups = new BackupWorker({
         store,
@@ -202,7 +205,9 @@ export class LeaderServices {
         random,
         repositories,
         nodeId: log.self.nodeId,
-        images: this.imageSources.locations,
+        withImages:
+          exporter &&
+          ((use, signal) => withBackupImages({ ...this.#transfers, nodeId: log.self.nodeId, exporter }, use, signal)),
       });
       group.spawn((stop) => backups.run(stop));
     }

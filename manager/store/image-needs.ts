@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../../proto/gen/specs.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 
@@ -36,6 +37,7 @@ function* needsOf(specs: {
   ] as const) {
     const container = spec?.task?.container;
     if (spec === undefined || container === undefined) continue;
-    for (const image of imagesOf(container)) yield { service: spec.name, container: image, forRollback };
+    for (const image of imagesOf(container))
+      yield { service: spec.name, stack: spec.labels[STACK_LABEL], container: image, forRollback };
   }
 }

@@ -65,10 +65,7 @@ export class BackupCluster extends EpochCluster {
     super.newLeader();
     this.#term.abort();
     this.#term = new AbortController();
-    const images = { isUnpublished: () => false };
-    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a", images }).run(
-      this.#term.signal,
-    );
+    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a" }).run(this.#term.signal);
   }
 
   /** Lets `ms` pass, and the passes and the worker do what they can. */
@@ -171,6 +168,7 @@ export class BackupCluster extends EpochCluster {
     prune: () => this.#call("prune", "", () => undefined),
     storeState: ({ series }) =>
       this.#call("storeState", "", () => ({ id: this.addBackup({ kind: "cluster", series }), sizeBytes: 5 })),
+    fetchBlob: () => assert.fail("the leader never fetches an image"),
     fetchState: () => assert.fail("the leader never fetches a state"),
   };
 }

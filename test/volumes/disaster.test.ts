@@ -109,7 +109,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
     await ledger.stop();
   }
 
-  assert.match(await follow("Prepare"), /no registry is known to have tsswarm\/demo:1 \(service local\):/);
+  assert.match(await follow("Prepare"), /no images other than tsswarm\/demo:1@sha256:\w{64}, which/);
   await replaceAllHosts();
 
   const restored = await follow("Restore the cluster's state");

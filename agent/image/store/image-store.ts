@@ -16,9 +16,12 @@ import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
-import { Image, type ImageProgress } from "../../../proto/gen/local.ts";
+import { Image, type ImageProgress, type LoadedBackupImage } from "../../../proto/gen/local.ts";
+import type { BackupImage, ExportedImages } from "../../../proto/model/image/backup.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
+import { exportImages } from "../backup/export.ts";
+import { type BackupSource, restoreImages } from "../backup/restore.ts";
 import { BuildStore } from "./build-store.ts";
 import { isCrossBuilt } from "../cross-built.ts";
 import { historyOf } from "../history.ts";
@@ -276,6 +279,24 @@ export class ImageStore implements ImageStoreApi {
   /** Writes a `docker save` tar that is also an OCI layout. The same images yield the same bytes. Throws NotFound. */
   save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array> {
     return saveImages(this.#sender, refs, signal);
+  }
+
+  /** See ImageExporter. */
+  export<T>(
+    images: readonly BackupImage[],
+    use: (exported: ExportedImages) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    return exportImages(this.#storage, { images, use }, signal);
+  }
+
+  /** Loads what `export` laid out. Throws if the catalog cannot be read. */
+  restore(source: BackupSource, signal: AbortSignal): AsyncIterable<LoadedBackupImage> {
+    return restoreImages(
+      { storage: this.#storage, intake: this.#intake, hostPlatform: this.#hostPlatform },
+      source,
+      signal,
+    );
   }
 
   /** Removes unused images: untagged ones, or all. Keeps those that services need and no registry has. */

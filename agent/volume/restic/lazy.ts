@@ -29,6 +29,9 @@ export function lazyRestic(options: ResticOptions): LazyRestic {
       forget: async (...args) => (await load()).forget(...args),
       prune: async (...args) => (await load()).prune(...args),
       storeState: async (...args) => (await load()).storeState(...args),
+      async *fetchBlob(...args) {
+        yield* (await load()).fetchBlob(...args);
+      },
       async *fetchState(...args) {
         yield* (await load()).fetchState(...args);
       },

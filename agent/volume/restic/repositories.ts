@@ -3,6 +3,7 @@
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { Repositories, SealedState, StoredState } from "../../../proto/model/volume/repository.ts";
+import { IMAGES_DIR, fetchBlob } from "./blobs.ts";
 import { repositoryError } from "./failure.ts";
 import { connect, removeKey } from "./keys.ts";
 import { LONG, type Restic } from "./restic.ts";
@@ -29,6 +30,7 @@ export function resticRepositories(restic: Restic): Repositories {
       await restic.run(repository, { args, access: "write", limits: LONG }, signal);
     },
     storeState: (repository, state, signal) => storeState(at(repository), state, signal),
+    fetchBlob: (repository, blob, signal) => fetchBlob(at(repository), blob, signal),
     fetchState: (repository, id, signal) => fetchState(at(repository), id, signal),
   };
 }
@@ -40,7 +42,11 @@ async function storeState(remote: Remote, state: SealedState, signal: AbortSigna
   const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0);
   const { series } = remote.repository;
   const description = { volume: "", stack: "", node, clusterId, series, sizeBytes, entries: 1, capacityBytes: 0 };
-  return { id: await createSnapshot(remote, { description, files: { [STATE_FILE]: chunks } }, signal), sizeBytes };
+  const mounts = state.imagesDir === undefined ? [] : [{ source: state.imagesDir, target: IMAGES_DIR }];
+  return {
+    id: await createSnapshot(remote, { description, mounts, files: { [STATE_FILE]: chunks } }, signal),
+    sizeBytes,
+  };
 }
 
 async function* fetchState(remote: Remote, id: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {

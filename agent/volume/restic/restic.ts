@@ -41,8 +41,8 @@ export interface Command extends Invocation {
   readonly input?: string;
   /** Files to provide in the root directory, by name. */
   readonly files?: Readonly<Record<string, Iterable<Uint8Array> | string>>;
-  /** Receives the output, which is then not returned. If it throws, restic is stopped. */
-  readonly onOutput?: (chunk: Buffer) => void;
+  /** Receives the output, which is then not returned. If it throws, restic is stopped. A promise pauses the output. */
+  readonly onOutput?: (chunk: Buffer) => unknown;
   readonly onWritten?: (bytes: number) => void;
   /** Exit statuses besides 0 that the caller handles. */
   readonly accepts?: readonly number[];

@@ -19,7 +19,7 @@ export interface Supervision {
   readonly clock: Clock;
   readonly limits: Limits;
   readonly input: string | undefined;
-  readonly onOutput: (chunk: Buffer) => void;
+  readonly onOutput: (chunk: Buffer) => unknown;
   readonly onWritten: ((bytes: number) => void) | undefined;
   /** Creates the error for a process that is stopped. `why` applies unless its error output names a cause. */
   readonly failure: (stopped: { readonly why: string; readonly stderr: string }) => Error;
@@ -66,7 +66,10 @@ export async function supervise(
   const drained = new Promise((resolve) => child.stdout.on("close", resolve));
   child.stdout.on("data", (chunk: Buffer) => {
     try {
-      if (stopped === undefined) onOutput(chunk);
+      const taken = stopped === undefined ? onOutput(chunk) : undefined;
+      if (!(taken instanceof Promise)) return;
+      child.stdout.pause();
+      void taken.catch(stop).then(() => child.stdout.resume());
     } catch (error) {
       stop(error);
     }

@@ -9,6 +9,7 @@ import { table } from "../format/table.ts";
 import { type LocationOptions, readRepository } from "../volume/backups/location.ts";
 import { uploads } from "./backup-file.ts";
 import { readPassphrase } from "./backup-secrets.ts";
+import { loadBackupImages } from "./restore-images.ts";
 
 export interface SourceOptions extends LocationOptions {
   readonly from?: string;
@@ -47,21 +48,23 @@ export async function listRepository(context: Context, request: RepositoryReques
   for (const warning of warnings) warn(context, `WARNING: ${warning}.`);
 }
 
-/** Returns the upload messages for the backup, which has been authenticated. */
+/** Loads the backup's images, and returns the upload messages for its state, which has been authenticated. */
 export async function fetchBackup(
   context: Context,
   request: RepositoryRequest,
   header: RestoreHeader,
-): Promise<AsyncIterable<RestoreUpload>> {
-  const parts = await Array.fromAsync((await context.local()).fetchClusterState(request, { signal: context.signal }));
+): Promise<{ readonly backup: AsyncIterable<RestoreUpload>; readonly missingImages: readonly string[] }> {
+  const local = await context.local();
+  const parts = await Array.fromAsync(local.fetchClusterState(request, { signal: context.signal }));
   const backup = parts[0]?.backup;
   if (backup === undefined) throw invalid("the daemon sent no backup");
   const { clusterId, createdAtMs, id } = backup;
   print(context, `Backup ${id.slice(0, 8)} holds the state of cluster ${clusterId} at ${utc(createdAtMs)}.`);
-  return uploads(
-    parts.map(({ chunk }) => chunk),
-    header,
-  );
+  // A member of a cluster rejects the restore, and must not be left with another cluster's image names.
+  const { nodeId } = await local.info({ nodeIdOnly: true }, { signal: context.signal });
+  const missingImages = nodeId === "" ? await loadBackupImages(context, { ...request, backupRef: id }) : [];
+  const chunks = parts.map(({ chunk }) => chunk);
+  return { backup: uploads(chunks, header), missingImages };
 }
 
 function utc(atMs: number): string {

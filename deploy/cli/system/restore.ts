@@ -84,7 +84,9 @@ async function restore(context: Context, file: string | undefined, options: Opti
   const isFile = typeof source === "string";
   const passphrase = isFile ? await readPassphrase(context, options.passphraseFile) : source.passphrase;
   const header = { advertiseAddr, listenAddr, passphrase, apply: options.apply === true };
-  const backup = await (isFile ? readBackup(source, header, context.stdin) : fetchBackup(context, source, header));
+  const { backup, missingImages } = isFile
+    ? { backup: await readBackup(source, header, context.stdin), missingImages: [] }
+    : await fetchBackup(context, source, header);
   const local = await context.local();
   const { version } = await local.version({}, { signal: context.signal });
   const hasStatus = levelOfVersion(version) >= RESTORE_HOLD.level;
@@ -100,7 +102,12 @@ async function restore(context: Context, file: string | undefined, options: Opti
   if (hasStatus)
     warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal: context.signal }));
   if (hasStatus) await warnOfLostEncryption(context, { isHeld });
-  if (!isHeld) return;
+  if (isHeld) await printHold(context);
+  if (missingImages.length > 0)
+    throw new SwarmError("FailedPrecondition", `the state is restored, but without ${missingImages.join(", ")}`);
+}
+
+async function printHold(context: Context): Promise<void> {
   const status = await until(context, ({ awaitedNodes }) => awaitedNodes.length === 0, REPORTS_MS);
   if (status.held) printDifferences(context, status);
   else print(context, "All nodes have reported, and no task differs from the backup.");

@@ -17,6 +17,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   restoreCluster: "admin",
   listRepository: "admin",
   fetchClusterState: "admin",
+  loadBackupImages: "admin",
   openPast: "view",
   readPast: "view",
   diffPast: "view",

@@ -43,7 +43,12 @@ export function controlHandlers(node: SwarmNode): Handlers<typeof ControlService
 
 export function localHandlers(
   node: SwarmNode,
-  { kernelWarning, repositories, strict }: Pick<AgentComponents, "kernelWarning" | "repositories" | "strict">,
+  {
+    images,
+    kernelWarning,
+    repositories,
+    strict,
+  }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict">,
   audit: AuditLog,
 ): Handlers<typeof LocalService> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => ({
@@ -53,7 +58,7 @@ export function localHandlers(
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,
-    ...recoveryHandlers(repositories),
+    ...recoveryHandlers(repositories, images),
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),
     info: ({ nodeIdOnly }) =>

@@ -1,6 +1,7 @@
 // Reads a backup repository with the operator's passphrase, on a node that need not be in a cluster.
 
-import { invalid } from "../../../proto/base/errors.ts";
+import type { AgentComponents } from "../../../agent/index.ts";
+import { errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { LocalService, RepositoryRequest } from "../../../proto/gen/local.ts";
@@ -10,7 +11,8 @@ import { paginate } from "../../../proto/rpc/pages.ts";
 
 export function recoveryHandlers(
   repositories: Repositories,
-): Pick<Handlers<typeof LocalService>, "fetchClusterState" | "listRepository"> {
+  images: Pick<AgentComponents["images"], "restore">,
+): Pick<Handlers<typeof LocalService>, "fetchClusterState" | "listRepository" | "loadBackupImages"> {
   return {
     async *listRepository(request, { signal }) {
       const repository = repositoryOf(request);
@@ -30,6 +32,26 @@ export function recoveryHandlers(
       const { clusterId, createdAtMs, id } = state;
       yield { backup: ListedBackup.create({ id, clusterId, createdAtMs }), chunk: new Uint8Array() };
       for (const chunk of state.chunks) yield { backup: undefined, chunk };
+    },
+    async *loadBackupImages(request, { signal }) {
+      const repository = repositoryOf(request);
+      const { fetchClusterState } = await import("../../../manager/index.ts");
+      const wanted = { repository, passphrase: request.passphrase, ref: request.backupRef };
+      const { id: backupId, imageCatalog: catalog } = await fetchClusterState(repositories, wanted, signal).catch(
+        wrongPassphrase(repository),
+      );
+      if (catalog === undefined) return;
+      try {
+        yield* images.restore(
+          { catalog, read: (digest) => repositories.fetchBlob(repository, { backupId, digest }, signal) },
+          signal,
+        );
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isSwarmError(error)) throw error;
+        // The state is worth restoring even without them.
+        yield { name: "the backup's images", error: errorText(error) };
+      }
     },
   };
 }

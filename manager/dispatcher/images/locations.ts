@@ -44,6 +44,21 @@ export class ImageLocations {
     return publishedIn.length === 0 || !publishedIn.includes(repositoryOfImage(container.image) ?? "");
   }
 
+  /** Like isUnpublished, but relies on the service's own record if no node has reported the image. */
+  mayBeOnlyLocal(container: Container): boolean {
+    const digest = imageDigestOf(container);
+    if (digest === undefined) return false;
+    const isReported = this.#options.inventories.provenance(digest) !== undefined;
+    return isReported ? this.isUnpublished(container) : container.localImage !== undefined;
+  }
+
+  /** Whether the tag was built or loaded on a worker, and on no manager. */
+  isLocalToWorkers(tag: string): boolean {
+    const { inventories, store } = this.#options;
+    const holders = [...store.view().nodes.all()].filter(({ id }) => inventories.tag(id, tag)?.isLocal === true);
+    return holders.length > 0 && holders.every(({ role }) => role !== NodeRole.MANAGER);
+  }
+
   /** Resolves the tag on the other managers. Workers cannot query this or influence which image a service runs. */
   tagOnManagers(tag: string, asker: NormalizedNode): readonly TagOnNode[] {
     const { inventories, store } = this.#options;

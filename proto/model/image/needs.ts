@@ -8,7 +8,8 @@ import { imageDigestOf } from "./service-image.ts";
 export interface ImageNeed {
   /** The service's name. */
   readonly service: string;
-  readonly container: Pick<ContainerSpec, "image" | "imageDigest">;
+  readonly container: Pick<ContainerSpec, "image" | "imageDigest" | "localImage">;
+  readonly stack?: string | undefined;
   readonly forRollback: boolean;
 }
 

@@ -39,6 +39,13 @@ export interface SealedState {
   readonly clusterId: string;
   readonly node: string;
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** The blobs of the images to include. See ExportedImages. */
+  readonly imagesDir?: string | undefined;
+}
+
+export interface BackupBlob {
+  readonly backupId: string;
+  readonly digest: string;
 }
 
 /**
@@ -62,6 +69,8 @@ export interface Repositories {
   /** Frees the space of removed backups. Backups wait for it, so call it at most daily. */
   prune(repository: BackupRepository, signal: AbortSignal): Promise<void>;
   storeState(repository: BackupRepository, state: SealedState, signal: AbortSignal): Promise<StoredState>;
+  /** Reads a file of `SealedState.imagesDir`. The caller limits its size and verifies it. */
+  fetchBlob(repository: BackupRepository, blob: BackupBlob, signal: AbortSignal): AsyncIterable<Uint8Array>;
   fetchState(repository: BackupRepository, id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 

@@ -1,0 +1,95 @@
+// Loads the images of a backup. Only the catalog's digest is trusted, and everything else is verified from it.
+
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { LoadedBackupImage } from "../../../proto/gen/local.ts";
+import { type ChosenImage, type Document, chooseImage } from "../choose-image.ts";
+import { DOCUMENT_BYTES_MAX, invalidImage, sha256 } from "../image-config.ts";
+import { isDocument, parseManifest } from "../manifest.ts";
+import { findImage, requireImage, withTags } from "../store/naming.ts";
+import { localOrigin } from "../transfer/local-origin.ts";
+import { ProgressFeed } from "../transfer/progress-feed.ts";
+import type { Puller } from "../transfer/pull.ts";
+import { type CatalogEntry, completeRoots } from "./export.ts";
+
+export interface BackupSource {
+  /** From the authenticated state. */
+  readonly catalog: string;
+  readonly read: (digest: string) => AsyncIterable<Uint8Array>;
+}
+
+const CATALOG_BYTES_MAX = 64 * 2 ** 20;
+
+/** Fetches only what is missing, and moves no tag. One image's failure does not stop the others. */
+export async function* restoreImages(
+  puller: Puller,
+  source: BackupSource,
+  signal: AbortSignal,
+): AsyncGenerator<LoadedBackupImage> {
+  const { storage } = puller;
+  await storage.recovered(signal);
+  const catalog = await readVerified(source, source.catalog, CATALOG_BYTES_MAX);
+  for (const entry of JSON.parse(catalog.toString()) as readonly CatalogEntry[]) {
+    const { digest, name, tags } = entry;
+    let error = "";
+    try {
+      if (completeRoots(storage, digest).length === 0) await load(puller, { source, entry }, signal);
+      await storage.change((images) => {
+        const free = tags.filter(({ tag }) => findImage(images, tag) === undefined);
+        const tagStacks = Object.fromEntries(free.map(({ stacks, tag }) => [tag, stacks]));
+        return withTags(images, requireImage(images, digest).image, Object.keys(tagStacks), { tagStacks });
+      });
+    } catch (failure) {
+      signal.throwIfAborted();
+      if (!isSwarmError(failure)) throw failure;
+      error = errorText(failure);
+    }
+    yield { name, error };
+  }
+}
+
+async function load(
+  { hostPlatform, intake }: Puller,
+  { entry, source }: { readonly source: BackupSource; readonly entry: CatalogEntry },
+  signal: AbortSignal,
+): Promise<void> {
+  const documents = new Map<string, Document & { readonly mediaType: string }>();
+  for (const descriptor of [...entry.manifests, ...entry.content.filter(({ mediaType }) => isDocument(mediaType))]) {
+    const { digest, mediaType } = descriptor;
+    if (!documents.has(digest))
+      documents.set(digest, { descriptor, mediaType, bytes: await readVerified(source, digest, DOCUMENT_BYTES_MAX) });
+  }
+  const sizeOf = (wanted: string): number | undefined =>
+    entry.content.find(({ digest }) => digest === wanted)?.sizeBytes;
+  const chain = entry.manifests.flatMap(({ digest }) => documents.get(digest) ?? []);
+  const [root, last] = [chain[0], chain.at(-1)];
+  const manifest = last && parseManifest(last, sizeOf);
+  if (root === undefined || manifest?.kind !== "image") throw invalidImage("the backup lists no manifest for it");
+  const native =
+    root.descriptor.digest === entry.digest
+      ? await chooseImage(root.descriptor, hostPlatform, {
+          sizeOf,
+          get: ({ digest }) => Promise.resolve(documents.get(digest)),
+        })
+      : undefined;
+  // An image that this node cannot run is still served to the nodes that can.
+  const chosen: ChosenImage = native ?? { ...manifest, documents: chain };
+  const own = [...chosen.documents.map(({ descriptor }) => descriptor), chosen.config, ...chosen.layers];
+  const beside = entry.content.filter((blob) => !own.some(({ digest }) => digest === blob.digest));
+  const origins = [{ ...localOrigin(source.read), name: "the backup" }];
+  await intake.arrive(
+    { chosen, beside, origins, tags: [], from: "here", repositories: [], feed: new ProgressFeed() },
+    signal,
+  );
+}
+
+async function readVerified({ read }: BackupSource, digest: string, bytesMax: number): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of read(digest)) {
+    chunks.push(chunk);
+    if ((length += chunk.length) > bytesMax) break;
+  }
+  const bytes = Buffer.concat(chunks);
+  if (sha256(bytes) === digest) return bytes;
+  throw invalidImage(`the content of ${digest} does not match its digest (from the backup)`);
+}

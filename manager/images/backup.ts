@@ -1,0 +1,138 @@
+// Collects, for a backup of the cluster's state, the images that services need and no registry is known to have.
+
+import { shortList } from "../../proto/base/short-list.ts";
+import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
+import type { BackupImage, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
+import type { ImageNeed } from "../../proto/model/image/needs.ts";
+import { repositoryOfImage, tagOfImage } from "../../proto/model/image/reference.ts";
+import { imageDigestOf, imageWithDigest } from "../../proto/model/image/service-image.ts";
+import { imageNeeds } from "../store/image-needs.ts";
+import { localNames } from "./names.ts";
+import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
+
+export interface BackupImagesDeps extends TransferDeps {
+  /** The leader's node, and its images. */
+  readonly nodeId: string;
+  readonly exporter: ImageExporter;
+}
+
+export interface IncludedImages {
+  readonly exported?: Pick<ExportedImages, "catalog" | "dir">;
+  readonly warnings: readonly string[];
+}
+
+/** Bounds the warnings, which are stored. */
+const NAMED_MAX = 50;
+const PROBLEMS_MAX = 8;
+
+/** The state that `use` saves before it first waits is the one that the warnings describe. */
+export async function withBackupImages<T>(
+  deps: BackupImagesDeps,
+  use: (included: IncludedImages) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  await awaitReports(deps, signal);
+  const unfetched = new Map<string, string>();
+  for (const image of localImages(deps)) unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
+  const images = localImages(deps);
+  if (images.length === 0) return use({ warnings: unpinnedWarnings(deps) });
+  return deps.exporter.export(
+    images,
+    (exported) =>
+      use({ exported, warnings: [...warningsOf(deps, { images, exported, unfetched }), ...unpinnedWarnings(deps)] }),
+    signal,
+  );
+}
+
+function localImages({ sources: { locations }, store }: TransferDeps): readonly BackupImage[] {
+  const view = store.view();
+  const reported = locations.managerTags().map(({ tag }) => tag);
+  const pinned = (need: ImageNeed): ImageNeed => {
+    const name = tagOfImage(need.container.image);
+    const imageDigest =
+      imageDigestOf(need.container) ?? reported.find(({ isLocal, tag }) => isLocal && tag === name)?.digest;
+    return { ...need, container: { ...need.container, imageDigest } };
+  };
+  const needs = [...imageNeeds(view)].map(pinned).filter(({ container }) => locations.mayBeOnlyLocal(container));
+  const names = Map.groupBy(localNames(view, needs, reported), ({ digest }) => digest);
+  const containers = new Map(needs.map(({ container }) => [imageDigestOf(container) ?? "", container]));
+  return [...containers]
+    .map(([digest, container]) => ({
+      digest,
+      name: repositoryOfImage(container.image) === undefined ? digest : imageWithDigest(container),
+      tags: (names.get(digest) ?? []).map(({ stacks, tag }) => ({ tag, stacks })),
+    }))
+    .sort((a, b) => a.name.localeCompare(b.name));
+}
+
+/** Returns why it failed, or "". */
+async function fetchToLeader(
+  deps: BackupImagesDeps,
+  { digest, name }: BackupImage,
+  signal: AbortSignal,
+): Promise<string> {
+  const node = deps.store.view().nodes.get(deps.nodeId);
+  const holders = deps.sources.locations.readyNodesWith(digest, "whole");
+  if (node === undefined || holders.some(({ id }) => id === node.id)) return "";
+  if (holders.length === 0) return "no running node has all of it";
+  // A reference by digest does not move any tag on the node.
+  const image = { digest, name: `${repositoryOfImage(name) ?? "unnamed"}@${digest}`, isReplica: true };
+  return transferImage(deps, { image, node }, signal);
+}
+
+function warningsOf(
+  deps: TransferDeps,
+  {
+    exported,
+    images,
+    unfetched,
+  }: {
+    readonly images: readonly BackupImage[];
+    readonly exported: ExportedImages;
+    readonly unfetched: ReadonlyMap<string, string>;
+  },
+): readonly string[] {
+  const stored = images.filter(({ digest }) => !exported.failures.has(digest));
+  const inUse = new Set(
+    deps.store
+      .view()
+      .nodes.all()
+      .map(({ description }) => normalizeArchitecture(description.platform?.architecture ?? "")),
+  );
+  const fix = "load it on the leader or push it to a registry, and back up again";
+  const problems = localImages(deps).flatMap(({ digest, name }) => {
+    const failure = exported.failures.get(digest);
+    if (failure !== undefined)
+      return [`image ${name} is NOT in the backup: ${unfetched.get(digest) || failure}; ${fix}`];
+    if (!stored.some((image) => image.digest === digest))
+      return [`image ${name} is NOT in the backup: it was deployed while the backup ran; back up again`];
+    const missing =
+      exported.missingArchitectures.get(digest)?.filter((each) => inUse.has(normalizeArchitecture(each))) ?? [];
+    return missing.length === 0
+      ? []
+      : [`image ${name} is NOT in the backup for ${shortList(missing, PROBLEMS_MAX)}: ${fix}`];
+  });
+  const names = shortList(
+    stored.map(({ name }) => name),
+    NAMED_MAX,
+  );
+  return [
+    ...(stored.length === 0
+      ? []
+      : [`the backup has no images other than ${names}, which no registry is known to have`]),
+    ...problems.slice(0, PROBLEMS_MAX),
+    ...(problems.length > PROBLEMS_MAX ? [`${problems.length - PROBLEMS_MAX} more images are NOT in the backup`] : []),
+  ];
+}
+
+/** Workers are not trusted to say which image a name stands for. */
+function unpinnedWarnings({ sources, store }: TransferDeps): readonly string[] {
+  const names = [...imageNeeds(store.view())]
+    .filter(({ container }) => imageDigestOf(container) === undefined)
+    .flatMap(({ container }) => tagOfImage(container.image) ?? []);
+  const lost = [...new Set(names)].filter((tag) => sources.locations.isLocalToWorkers(tag)).sort();
+  if (lost.length === 0) return [];
+  return [
+    `images that only workers have named are NOT in the backup (${shortList(lost, NAMED_MAX)}): load them on a manager, and back up again`,
+  ];
+}

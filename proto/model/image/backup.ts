@@ -1,0 +1,30 @@
+// What the leader needs from its node's image store to include images in a backup of the cluster's state.
+
+import type { OwnedTag } from "../users/images.ts";
+
+export interface BackupImage {
+  /** "web:1@sha256:..." */
+  readonly name: string;
+  readonly digest: string;
+  readonly tags: readonly Pick<OwnedTag, "stacks" | "tag">[];
+}
+
+export interface ExportedImages {
+  /** Holds one file for each blob, named after the hexadecimal part of its digest. */
+  readonly dir: string;
+  /** The digest of the blob that lists the images. */
+  readonly catalog: string;
+  /** Why images were left out, by digest. */
+  readonly failures: ReadonlyMap<string, string>;
+  /** The architectures that an included image lists but lacks, by digest. */
+  readonly missingArchitectures: ReadonlyMap<string, readonly string[]>;
+}
+
+export interface ImageExporter {
+  /** The directory exists until `use` settles. */
+  export<T>(
+    images: readonly BackupImage[],
+    use: (exported: ExportedImages) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T>;
+}

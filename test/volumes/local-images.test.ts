@@ -1,0 +1,73 @@
+// Images that no registry has survive the loss of the manager that built them, and of every node.
+
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { BIN_DIR, unmountAll } from "../../deploy/lab/process.ts";
+import type { Ran } from "../cluster/support/program.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+
+const lab = await openTestLab({ name: "locimg", managers: 2, workers: 1 });
+const path = (name: string): string => `${lab.scratch}/${name}`;
+const PASSPHRASE = ["--passphrase-file", path("passphrase")];
+const imageOf = async (service: string): Promise<string> =>
+  (await lab.run("service", "inspect", "-f", "{{.Spec.TaskTemplate.ContainerSpec.Image}}", service)).trim();
+
+async function on(node: string, words: readonly string[], input?: string): Promise<string> {
+  const { code, stderr, stdout } = await lab.tsswarm(node, words, { input });
+  assert.equal(code, 0, stderr);
+  return stdout + stderr;
+}
+
+async function deployAs(user: string, command: string): Promise<Ran> {
+  const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "--role", "deployer", "--stack", "shop", user) };
+  const deploy = { update_config: { monitor: "2s" }, placement: { constraints: ["node.role==worker"] } };
+  writeFileSync(path("web/Dockerfile"), `FROM tsswarm/demo:1\nENV BY=${user}\nCMD ["${command}"]\n`);
+  writeFileSync(
+    path("shop.yml"),
+    JSON.stringify({ services: { web: { build: "web", stop_grace_period: "0s", deploy } } }),
+  );
+  const words = ["stack", "deploy", "--build", "-c", path("shop.yml"), "shop"];
+  return lab.on("w1", ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...words], { env });
+}
+
+test("a backup has the release that runs after a rollback, and an image that the leader lacked", async () => {
+  for (const name of ["web", "disk"]) mkdirSync(path(name));
+  writeFileSync(path("passphrase"), "correct horse\n");
+  await lab.run("volume", "destination", "add", "disk", path("disk"), ...PASSPHRASE);
+  assert.partialDeepStrictEqual(await deployAs("good", "/httpd"), { code: 0 });
+  assert.match((await deployAs("bad", "false")).stderr, /roll/);
+  await on("m2", ["build", "-t", "tool:1", "-"], "FROM tsswarm/demo:1\nRUN echo tool >/note\n");
+  await on("m2", ["image", "push", "--to-nodes", "--node", "w1", "tool:1"]);
+  await on("m2", ["service", "create", "-d", "--name", "tool", "--replicas", "0", "tool:1"]);
+  const output = await on("m1", ["volume", "backup", "--cluster-state"]);
+  assert.doesNotMatch(output, /NOT in the backup/);
+  const named: readonly string[] = /no images other than (.*), which/.exec(output)?.[1]?.split(", ") ?? [];
+  for (const service of ["shop_web", "tool"]) assert.ok(named.includes(await imageOf(service)), output);
+  await lab.run("save", "-o", path("images.tar"), ...named);
+});
+
+test("a new manager loads the images, a new worker runs them, and the deployer builds again", async () => {
+  const running = await imageOf("shop_web");
+  await Promise.all(lab.lab.nodes.map(({ name }) => lab.powerOff(name)));
+  for (const name of ["m1", "w1"]) {
+    const { runDir, stateDir } = labNodePaths(lab.lab.name, name);
+    for (const dir of [stateDir, runDir]) {
+      await unmountAll(dir);
+      rmSync(dir, { recursive: true });
+    }
+    await lab.start(name);
+  }
+  const restored = await lab.run("system", "restore", "--apply", "--from", path("disk"), ...PASSPHRASE);
+  assert.ok(restored.includes(`Loaded image ${running}`), restored);
+  await lab.run("node", "rm", "--force", "w1");
+  await on("w1", /swarm join --token .*/.exec(await lab.run("swarm", "join-token", "worker"))?.[0].split(" ") ?? []);
+  await lab.untilRunning("shop_web", 1);
+  assert.equal(await lab.run("run", "--rm", "--pull", "never", "tool:1", "cat", "/note"), "tool\n");
+  // Without a service that uses it, only the tag itself says whose it is.
+  await lab.run("stack", "rm", "shop");
+  await lab.run("load", "--demo");
+  const { code, stderr } = await deployAs("next", "/httpd");
+  assert.equal(code, 0, stderr);
+});
