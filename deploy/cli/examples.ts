@@ -24,6 +24,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       "tsswarm volume destination add offsite s3://backups/prod --endpoint https://s3.example.com --access-key-id KEY --secret-access-key-file s3.secret --passphrase-file passphrase.txt",
     ],
   ],
+  "volume destination check": [
+    ["Read and verify all the data", "tsswarm volume destination check offsite --read-data 100"],
+    ["Read 5% of it every night", "tsswarm volume destination check offsite --schedule @daily --read-data 5"],
+  ],
   "volume backup": [
     ["Back up a volume now", "tsswarm volume backup data"],
     ["Back it up every night, and keep a week", "tsswarm volume backup data --schedule @daily --keep-daily 7"],

@@ -58,6 +58,7 @@ export class AlertPass implements Pass {
     for (const { id } of view.nodes.all()) this.#mark({ type: "node", id });
     for (const { id } of view.services.all()) this.#mark({ type: "service", id });
     for (const { id } of view.certificates.all()) this.#mark({ type: "certificate", id });
+    for (const { id } of view.backupDestinations.all()) this.#mark({ type: "destination", id });
     for (const { stack } of view.deployments.all()) this.#mark({ type: "stack", id: stack });
     for (const { id } of view.backupStates.all()) this.#mark({ type: "backup", id });
     for (const { name } of view.volumes.all()) this.#mark({ type: "volume", id: name });

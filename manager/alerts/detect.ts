@@ -12,6 +12,7 @@ import {
 } from "../../proto/model/monitoring/conditions.ts";
 import {
   type NamedVolume,
+  backupDamaged,
   backupFailed,
   backupOverdue,
   moveFailed,
@@ -30,7 +31,7 @@ import type { ReadTx } from "../store/tx.ts";
 export interface Check {
   readonly event: AlertEvent;
   /** Stacks and volumes are identified by name. */
-  readonly objectType: "node" | "service" | "stack" | "certificate" | "backup" | "volume";
+  readonly objectType: "node" | "service" | "stack" | "certificate" | "destination" | "backup" | "volume";
   readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
   /** How often to recheck a condition that can clear with time alone. */
   readonly everyMs?: number;
@@ -58,6 +59,11 @@ export const CHECKS: readonly Check[] = [
     objectType: "certificate",
     find: (view, id, now) => certificateTrouble(view.certificates.get(id), now),
     nextAtMs: (view, id, now) => nextTrouble(view.certificates.get(id), now),
+  },
+  {
+    event: "backup-damaged",
+    objectType: "destination",
+    find: (view, id) => backupDamaged(view.backupDestinations.get(id)),
   },
   {
     event: "backup-failed",
@@ -107,6 +113,7 @@ export function affectedObjects({ kind, object }: StoreEvent): readonly Subject[
     const sized = object.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
     return [{ type: kind, id: object.id }, ...sized.map(({ source }) => volume(source))];
   }
+  if (kind === "backupDestination") return [{ type: "destination", id: object.id }];
   if (kind === "deployment") return [{ type: "stack", id: object.stack }];
   if (kind === "task") return suggestsCrashLoop(object) ? [{ type: "service", id: object.serviceId }] : [];
   if (kind === "backupState") return [{ type: "backup", id: object.id }];

@@ -28,6 +28,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
   certificate: { firing: "needs attention", resolved: "no longer needs attention" },
+  "backup-damaged": { firing: "did not pass its check", resolved: "no longer has a failed check" },
   "backup-failed": { firing: "failed", resolved: "is no longer failing" },
   "backup-overdue": { firing: "is overdue", resolved: "is no longer overdue" },
   replica: { firing: "has an outdated or missing replica", resolved: "no longer has an outdated or missing replica" },

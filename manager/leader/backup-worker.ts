@@ -1,40 +1,52 @@
-// Does the leader's own work on backup destinations: it backs up the cluster's state, applies retention and prunes.
-// The work to do is in the BackupStates, so a new leader repeats what was interrupted.
+// Does the leader's own work on backup destinations: it backs up the cluster's state, applies retention, prunes and
+// checks. The work to do is in the store, or follows from the next failed backup, so a new leader repeats it.
 
-import { AssertionError } from "../../proto/base/assert.ts";
+import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Group } from "../../proto/base/task-group.ts";
-import { shortBackupId } from "../../proto/model/volume/backup-health.ts";
+import { checkScheduleOf, nextCheckAtMs } from "../../proto/model/volume/damage.ts";
 import type { NormalizedBackupDestination, NormalizedBackupState } from "../../proto/model/volume/objects.ts";
-import { type Repositories, isRepositoryBusy } from "../../proto/model/volume/repository.ts";
+import { type Repositories, repositoryTroubleOf } from "../../proto/model/volume/repository.ts";
 import { type StateBackupDeps, backUpClusterState } from "../backup/to-repository.ts";
 import { repositoryOf } from "../control/backups/find.ts";
+import type { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
+import { checkRepository } from "../control/backups/maintenance/check.ts";
+import { cleanUp } from "../control/backups/maintenance/cleanup.ts";
+import { outcomeOf } from "../control/backups/maintenance/outcome.ts";
+import {
+  type Maintenance,
+  destinationOf,
+  whyNeeded,
+} from "../control/backups/maintenance/turns.ts";
+import type { StoreEvent } from "../store/events.ts";
 import type { Store } from "../store/store.ts";
-import { withListing } from "../volumes/backups/history.ts";
 import { whyLocked } from "../volumes/backups/jobs.ts";
-import { expiredBackups } from "../volumes/backups/retention.ts";
 import { failed, isRunning, succeeded } from "../volumes/backups/runs.ts";
 import { repositoryForRun } from "../volumes/backups/series.ts";
 
 export interface BackupWorkerOptions extends StateBackupDeps {
   readonly store: Store;
   readonly repositories: Repositories;
+  readonly repositoryActivity: RepositoryActivity;
 }
 
-const PRUNE_INTERVAL_MS = 86_400_000;
-/** Pause while the repository is locked, or after a failed commit. */
+/** Pause after a failed commit or check. */
 const RETRY_MS = 30_000;
-/** How long retention may wait for the repository before that is reported. */
-const BUSY_MS = 6 * 3_600_000;
+/** How long maintenance may wait for restores and locks before that is reported. */
+const WAIT_MS = 6 * 3_600_000;
+/** How often a check that is due, but has to wait, is considered again. */
+const TICK_MS = 60_000;
 
 export class BackupWorker {
   readonly #options: BackupWorkerOptions;
   readonly #changed = new Notifier();
-  /** IDs of the destinations with work in progress. Each does one thing at a time. */
+  /** The kinds of work in progress, as "DESTINATION_ID/KIND". */
   readonly #working = new Set<string>();
-  /** IDs of the destinations whose retention found the repository locked a moment ago. */
-  readonly #paused = new Set<string>();
+  /** IDs of the destinations that a failure has shown to be full, or to lack data. */
+  readonly #troubled = { full: new Set<string>(), damaged: new Set<string>() };
+  /** By destination ID. It stands in for the time of the last check while none is stored. */
+  readonly #checkedAtMs = new Map<string, UnixMs>();
 
   constructor(options: BackupWorkerOptions) {
     this.#options = options;
@@ -42,143 +54,117 @@ export class BackupWorker {
 
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { store } = this.#options;
+    const { clock, store } = this.#options;
     const unsubscribe = store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "backupState" || kind === "backupDestination")) this.#changed.raise();
+      for (const event of events) this.#observe(event);
     });
     const group = new Group(signal);
     group.spawn(async (stop) => {
       for (;;) {
-        for (const destination of store.view().backupDestinations.all()) this.#start(group, destination);
-        await this.#changed.wait(stop);
+        const usable = store
+          .view()
+          .backupDestinations.all()
+          .filter((each) => whyLocked(each) === undefined);
+        for (const destination of usable) this.#startWork(group, destination);
+        const untilCheckMs = Math.min(...usable.map((each) => this.#checkDueAtMs(each))) - clock.now();
+        const ms = untilCheckMs > 0 ? Math.min(untilCheckMs, WAIT_MS) : TICK_MS;
+        const cancelTimer = usable.length === 0 ? undefined : clock.after(ms, () => this.#changed.raise());
+        await this.#changed.wait(stop).finally(cancelTimer);
       }
     });
     await group.join().finally(unsubscribe);
   }
 
-  #start(group: Group, destination: NormalizedBackupDestination): void {
+  #observe({ action, kind, object }: StoreEvent): void {
+    if (kind === "backupState" || kind === "backupDestination") this.#changed.raise();
+    if (kind === "volumeJob" && action === "update" && object.work && "destinationId" in object.work.value)
+      this.#note(object.work.value, object.status.repositoryTrouble);
+  }
+
+  #note({ destinationId }: { readonly destinationId: string }, trouble: string | undefined): void {
+    if (trouble !== "full" && trouble !== "damaged") return;
+    this.#troubled[trouble].add(destinationId);
+    this.#changed.raise();
+  }
+
+  #checkDueAtMs(destination: NormalizedBackupDestination): UnixMs {
+    const { checkedAtMs, id } = destination;
+    const lastAtMs = checkedAtMs ?? this.#checkedAtMs.get(id) ?? this.#options.clock.now();
+    this.#checkedAtMs.set(id, lastAtMs);
+    return nextCheckAtMs(destination, lastAtMs);
+  }
+
+  #startWork(group: Group, destination: NormalizedBackupDestination): void {
     const { clock, store } = this.#options;
     const { id } = destination;
-    if (this.#working.has(id) || whyLocked(destination) !== undefined) return;
+    const { damaged, full } = this.#troubled;
+    const start = (kind: string, action: (work: Maintenance) => Promise<void>): void =>
+      this.#spawn(group, `${id}/${kind}`, (signal) =>
+        action({ ...this.#options, destinationId: id, waitMs: WAIT_MS, signal }),
+      );
     const states = store
       .view()
       .backupStates.all()
       .filter(({ destinationId }) => destinationId === id);
     const ofCluster = states.find((state) => state.volume === "" && isRunning(state));
-    const state = ofCluster ?? (this.#paused.has(id) ? undefined : states.find(({ needsCleanup }) => needsCleanup));
-    if (state === undefined) return;
-    this.#working.add(id);
+    if (ofCluster !== undefined) start("state", (work) => this.#backUp(work, ofCluster));
+    else if (full.has(id) || states.some(({ needsCleanup }) => needsCleanup))
+      start("cleanup", async (work) => {
+        const { failure } = await cleanUp(work, full.delete(id) ? "full" : "backup");
+        if (repositoryTroubleOf(failure) === "damaged") this.#note(work, "damaged");
+      });
+    const isDue = clock.now() >= this.#checkDueAtMs(destination) && whyNeeded(store.view(), destination) === undefined;
+    const wasInterrupted = destination.repository?.damage?.isPartial === true && destination.checkError === undefined;
+    if (isDue || wasInterrupted || damaged.has(id))
+      start("check", async (work) => {
+        damaged.delete(id);
+        this.#checkedAtMs.set(id, clock.now());
+        await checkRepository(work, isDue ? checkScheduleOf(destination).readPercent : 0);
+      });
+  }
+
+  #spawn(group: Group, key: string, action: (signal: AbortSignal) => Promise<void>): void {
+    if (this.#working.has(key)) return;
+    this.#working.add(key);
     group.spawn(async (stop) => {
-      let isDone = true;
       try {
-        if (state === ofCluster) await this.#backUp(destination, state, stop);
-        else isDone = await this.#cleanUp(destination, state, stop);
+        await action(stop);
       } catch (error) {
-        // The result was not committed, so the work is repeated.
+        // Work whose result was not committed is still due.
         if (!isSwarmError(error)) throw error;
-        await clock.sleep(RETRY_MS, stop);
+        await this.#options.clock.sleep(RETRY_MS, stop);
       }
-      this.#working.delete(id);
-      this.#changed.raise();
-      if (isDone) return;
-      this.#paused.add(id);
-      await clock.sleep(RETRY_MS, stop);
-      this.#paused.delete(id);
+      this.#working.delete(key);
       this.#changed.raise();
     });
   }
 
-  async #backUp(
-    destination: NormalizedBackupDestination,
-    running: NormalizedBackupState,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { id, runs } = running;
-    const repository = repositoryForRun(repositoryOf(destination), running);
-    const result = await outcomeOf(backUpClusterState(this.#options, { ...destination, repository }, signal), signal);
-    await this.#options.store.update((tx) => {
-      const state = tx.backupStates.get(id);
-      if (state?.runs !== runs || !isRunning(state)) return;
-      tx.backupStates.update(
-        result instanceof SwarmError ? failed(state, errorText(result), tx.atMs) : succeeded(state, result, tx.atMs),
-      );
-    });
-  }
-
-  /** Returns false if it has to be repeated later. */
-  async #cleanUp(
-    destination: NormalizedBackupDestination,
-    { id, snapshotId, succeededAtMs, volume }: NormalizedBackupState,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { clock, store } = this.#options;
-    const work = async (): Promise<void> => {
-      await this.#forget(destination, { stateId: id, snapshotId, volume }, signal);
-      await this.#prune(destination.id, { stateId: id }, signal);
+  async #backUp(work: Maintenance, running: NormalizedBackupState): Promise<void> {
+    const { repositoryActivity, destinationId, signal, store } = work;
+    const change = (next: (state: NormalizedBackupState, now: UnixMs) => NormalizedBackupState): Promise<void> =>
+      store.update((tx) => {
+        const state = tx.backupStates.get(running.id);
+        if (state?.runs === running.runs && isRunning(state)) tx.backupStates.update(next(state, tx.atMs));
+      });
+    const onWaiting = (reason: string): void => {
+      if (reason === (repositoryActivity.stateWaits.get(destinationId) ?? "")) return;
+      if (reason === "") repositoryActivity.stateWaits.delete(destinationId);
+      else repositoryActivity.stateWaits.set(destinationId, reason);
+      // The write only wakes those who watch the backup, so its failure does not matter.
+      void Promise.allSettled([change((state) => state)]);
     };
-    const result = await outcomeOf(work(), signal);
-    if (isRepositoryBusy(result) && clock.now() < succeededAtMs + BUSY_MS) return false;
-    const cleanupError = result instanceof SwarmError ? `old backups could not be removed: ${errorText(result)}` : "";
-    await store.update((tx) => {
-      const state = tx.backupStates.get(id);
-      if (state?.snapshotId === snapshotId) tx.backupStates.update({ ...state, needsCleanup: false, cleanupError });
-    });
-    return true;
-  }
-
-  /** Removes nothing unless the repository has the backup that was reported, and only backups of the same stack. */
-  async #forget(
-    destination: NormalizedBackupDestination,
-    latest: { readonly stateId: string; readonly snapshotId: string; readonly volume: string },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock, repositories, store } = this.#options;
-    const { snapshotId, stateId, volume } = latest;
-    const repository = repositoryOf(destination);
-    const { backups } = await repositories.list(repository, volume, signal);
-    if (!backups.some(({ id }) => id === snapshotId))
-      throw new SwarmError(
-        "NotFound",
-        `the leader does not find backup ${shortBackupId(snapshotId)} in the repository`,
-      );
-    const ids = await store.update((tx) => {
-      const state = tx.backupStates.get(stateId);
-      if (state === undefined) return [];
-      if (state.needsListing) tx.backupStates.update(withListing(state, backups));
-      return expiredBackups(backups, { state, repository, nowMs: clock.now() }).map(({ id }) => id);
-    });
-    if (ids.length > 0 && (await repositories.forget(repository, ids, signal)) > 0)
-      await this.#change(destination.id, { needsPrune: true });
-  }
-
-  /** Prunes at most daily, after the last retention that is pending. */
-  async #prune(id: string, { stateId }: { readonly stateId: string }, signal: AbortSignal): Promise<void> {
-    const { clock, repositories, store } = this.#options;
-    const view = store.view();
-    const destination = view.backupDestinations.get(id);
-    if (destination?.needsPrune !== true || clock.now() < destination.prunedAtMs + PRUNE_INTERVAL_MS) return;
-    const others = view.backupStates.all().filter((state) => state.destinationId === id && state.id !== stateId);
-    if (others.some(({ needsCleanup }) => needsCleanup)) return;
-    await repositories.prune(repositoryOf(destination), signal);
-    await this.#change(id, { needsPrune: false, prunedAtMs: clock.now() });
-  }
-
-  async #change(id: string, change: Partial<NormalizedBackupDestination>): Promise<void> {
-    await this.#options.store.update((tx) => {
-      const destination = tx.backupDestinations.get(id);
-      if (destination !== undefined) tx.backupDestinations.update({ ...destination, ...change });
-    });
-  }
-}
-
-/** Returns an operational failure as a value, unless it is the end of the term. */
-async function outcomeOf<T>(work: Promise<T>, signal: AbortSignal): Promise<T | SwarmError> {
-  try {
-    return await work;
-  } catch (error) {
-    signal.throwIfAborted();
-    if (error instanceof AssertionError) throw error;
-    // A full disk on this manager must not stop it, and then every next leader.
-    return isSwarmError(error) ? error : new SwarmError("Internal", errorText(error), { cause: error });
+    const repositories: Repositories = {
+      ...work.repositories,
+      storeState: (repository, state, until) =>
+        work.repositories.storeState(repository, { ...state, onWaiting }, until),
+    };
+    const destination = destinationOf(work);
+    const target = { ...destination, repository: repositoryForRun(repositoryOf(destination), running) };
+    const result = await outcomeOf(backUpClusterState({ ...this.#options, repositories }, target, signal), signal);
+    repositoryActivity.stateWaits.delete(destinationId);
+    await change((state, now) =>
+      result instanceof SwarmError ? failed(state, errorText(result), now) : succeeded(state, result, now),
+    );
+    this.#note(work, repositoryTroubleOf(result));
   }
 }

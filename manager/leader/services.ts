@@ -35,6 +35,7 @@ import { recordElection } from "../events/election.ts";
 import { shipEvents } from "../events/ship.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { History } from "../history/types.ts";
+import { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
 import { withBackupImages } from "../images/backup.ts";
@@ -84,6 +85,7 @@ export class LeaderServices {
   readonly #leader: ReconcileLoop;
   readonly #transfers: TransferDeps;
   readonly #imageCopier: ImageCopier;
+  readonly #repositoryActivity = new RepositoryActivity();
   readonly #autoscaler: Autoscaler;
   readonly #over: AbortController = new AbortController();
   /** Nodes with a join in progress. */
@@ -136,6 +138,7 @@ export class LeaderServices {
       redis: options.redis,
       alerts: options.alerts,
       repositories: options.repositories,
+      repositoryActivity: this.#repositoryActivity,
       playOut: (service, signal) =>
         simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       playOutDrain: (nodes, signal) =>
@@ -200,6 +203,7 @@ export class LeaderServices {
     const { redis, history, imageExporter: exporter, repositories } = this.#options;
     if (repositories !== undefined) {
       const backups = new BackupWorker({
+        repositoryActivity: this.#repositoryActivity,
         store,
         clock,
         random,

@@ -5,6 +5,7 @@ import { childSignal } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { onEachRequest } from "../../proto/rpc/each-request.ts";
+import { LONG_TIMEOUT_MS, UNARY_TIMEOUT_MS } from "../../proto/rpc/limits.ts";
 import type { CallOptions, Client, Handlers, Service } from "../../proto/rpc/methods.ts";
 import type { KnownLeader, LeaderLocator } from "../leader/locator.ts";
 import type { LeaderServices } from "../leader/services.ts";
@@ -26,6 +27,8 @@ export interface LeaderProxyOptions<S extends Service> {
   readonly onRoles: (listener: () => void) => () => void;
   /** Throws if the leader is too old to understand the request. */
   readonly checkPassed?: (call: { readonly name: string; readonly request: unknown }, leader: Member) => void;
+  /** Matches the names of the unary calls that may take as long as their caller waits. */
+  readonly slow?: RegExp;
   /** Idempotent calls. */
   readonly repeatable: readonly (keyof S)[];
 }
@@ -132,7 +135,8 @@ class LeaderProxy<S extends Service> {
     const link = await this.#connect(member, context.signal);
     const leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
     try {
-      return await this.#client(name, link)(request, { signal: leads.signal, forwardedFor: context.caller });
+      const timeoutMs = this.#options.slow?.test(name) === true ? LONG_TIMEOUT_MS : UNARY_TIMEOUT_MS;
+      return await this.#client(name, link)(request, { signal: leads.signal, forwardedFor: context.caller, timeoutMs });
     } catch (error) {
       throw leads.signal.aborted || isLostConnection(error) ? this.#lost(name, { context, error }) : error;
     } finally {

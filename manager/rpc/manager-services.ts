@@ -48,6 +48,8 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     local: (leading) => leading.control,
     admit: (context) => checkOperator(store.view(), context),
     repeatable: CONTROL_READS,
+    // These may list a repository.
+    slow: /backup|restore|recover/i,
     checkPassed: (call, { addr, raftId }) => {
       const reported = log.members().find((member) => member.raftId === raftId)?.program;
       if (reported !== undefined) checkLeaderSupports(call, { ...reported, addr });

@@ -38,6 +38,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   updateBackupDestination: "admin",
   listBackupDestinations: "admin",
   removeBackupDestination: "admin",
+  maintainBackupDestination: "admin",
   setBackupSchedule: "admin",
   startBackup: "deploy",
   listBackupStates: "view",

@@ -4,3 +4,5 @@
 export const MESSAGE_BYTES_MAX = 4_194_304;
 
 export const UNARY_TIMEOUT_MS = 60_000;
+/** For calls that the server itself ends once they make no progress. */
+export const LONG_TIMEOUT_MS = 86_400_000;

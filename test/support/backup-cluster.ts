@@ -3,16 +3,18 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import type { TestContext } from "node:test";
+import { RepositoryActivity } from "../../manager/control/backups/maintenance/activity.ts";
 import { type ControlDeps, createControl } from "../../manager/control/create-control.ts";
 import { BackupWorker } from "../../manager/leader/backup-worker.ts";
 import { deployerControl } from "../../manager/users/deployer/control.ts";
 import { printSeriesTag, repositoryForRun } from "../../manager/volumes/backups/series.ts";
 import { seededRandom } from "../../proto/base/random.ts";
-import { BackupRepository } from "../../proto/gen/backup-specs.ts";
+import { BackupRepository, type RepositoryDamage } from "../../proto/gen/backup-specs.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
+import { withMarks } from "../../proto/model/volume/damage.ts";
 import { isFinished } from "../../proto/model/volume/jobs.ts";
 import type { NormalizedBackupState } from "../../proto/model/volume/objects.ts";
 import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
@@ -30,6 +32,11 @@ export class BackupCluster extends EpochCluster {
   readonly calls: string[] = [];
   /** The error that each repository method throws. */
   readonly errors: Map<keyof Repositories, Error> = new Map();
+  /** What a check would find. */
+  damage: RepositoryDamage | undefined;
+  isIndexSound = true;
+  whilePruning: ((signal: AbortSignal) => Promise<void>) | undefined;
+  readonly #repositoryActivity = new RepositoryActivity();
   readonly #clock = new ManualClock(this.nowMs);
   readonly #random = seededRandom(7);
   #term = new AbortController();
@@ -49,6 +56,7 @@ export class BackupCluster extends EpochCluster {
   get deps(): ControlDeps {
     return {
       ...{ store: this.store, clock: this.#clock, random: this.#random, repositories: this.#repositories },
+      repositoryActivity: this.#repositoryActivity,
       members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
@@ -65,7 +73,12 @@ export class BackupCluster extends EpochCluster {
     super.newLeader();
     this.#term.abort();
     this.#term = new AbortController();
-    void new BackupWorker({ ...this.deps, repositories: this.#repositories, nodeId: "a" }).run(this.#term.signal);
+    void new BackupWorker({
+      ...this.deps,
+      repositoryActivity: this.#repositoryActivity,
+      repositories: this.#repositories,
+      nodeId: "a",
+    }).run(this.#term.signal);
   }
 
   /** Lets `ms` pass, and the passes and the worker do what they can. */
@@ -154,18 +167,25 @@ export class BackupCluster extends EpochCluster {
     connect: (repository) =>
       this.#call("connect", repository.url, () => ({ ...repository, password: "node-key", series: "own" })),
     removeKey: () => this.#call("removeKey", "", () => undefined),
-    list: (_repository, volume) =>
+    list: (repository, volume) =>
       this.#call("list", volume ?? "", () => ({
-        backups: this.backups.filter((each) => volume === undefined || each.volume === volume).toReversed(),
+        backups: withMarks(repository, this.backups)
+          .filter((each) => volume === undefined || each.volume === volume)
+          .toReversed(),
         isTruncated: false,
       })),
     forget: (_repository, ids) =>
       this.#call("forget", this.backups.find(({ id }) => id === ids[0])?.volume ?? "", () => {
         const old = this.backups.filter(({ id }) => ids.includes(id));
         this.backups = this.backups.filter((each) => !old.includes(each));
-        return old.length;
       }),
-    prune: () => this.#call("prune", "", () => undefined),
+    prune: (_repository, _extent, signal) =>
+      this.#call("prune", "", () => undefined).then(() => this.whilePruning?.(signal)),
+    isIndexSound: () => Promise.resolve(this.isIndexSound),
+    repairIndex: () => this.#call("repairIndex", "", () => void (this.isIndexSound = true)),
+    findDamage: (_repository, share) =>
+      this.#call("findDamage", share ? `${share.part}/${share.parts}` : "", () => this.damage),
+    unlock: (_repository, which) => this.#call("unlock", which, () => 1),
     storeState: ({ series }) =>
       this.#call("storeState", "", () => ({ id: this.addBackup({ kind: "cluster", series }), sizeBytes: 5 })),
     fetchBlob: () => assert.fail("the leader never fetches an image"),

@@ -67,16 +67,15 @@ test("S3 errors name their cause, with or without a region, and create nothing",
 });
 
 test("a server that is silent or gone fails the call", async (t) => {
-  const { repositories } = resticRig(t, { limits: { totalMs: 2_000 } });
+  const { repositories } = resticRig(t, { limits: { stallMs: 2_000, progressBytes: 2 ** 15 } });
   const sockets: Socket[] = [];
   const server = createServer((socket) => sockets.push(socket.on("error", () => undefined))).listen(0, "127.0.0.1");
   await once(server, "listening");
   const url = `s3:http://127.0.0.1:${(server.address() as AddressInfo).port}/backups`;
   const location = BackupRepository.create({ url, accessKeyId: "some-key", secretAccessKey: "some-secret" });
   try {
-    await assert.rejects(repositories.connect(location, PASSPHRASE, t.signal), /took over 2s; check that the storage/);
-    const stalling = resticRig(t, { limits: { stallMs: 2_000 } }).repositories;
-    await assert.rejects(stalling.prune({ ...location, password: "x" }, t.signal), /made no progress for 2s/);
+    await assert.rejects(repositories.connect(location, PASSPHRASE, t.signal), /made no progress for 2s; check that the storage/);
+    await assert.rejects(repositories.prune({ ...location, password: "x" }, "routine", t.signal), /made no progress for 2s/);
   } finally {
     for (const socket of sockets) socket.destroy();
     server.close();
@@ -116,8 +115,8 @@ test("forgetting and pruning leave the other backups intact", async (t) => {
     return createSnapshot({ restic, repository }, { description, files: { file: volume } }, t.signal);
   };
   const [first, kept, last] = [await add("db", 1), [await add("db", 1), await add("db2", 1)], await add("db", 0)];
-  assert.equal(await repositories.forget(repository, [first, last], t.signal), 2);
-  await repositories.prune(repository, t.signal);
+  await repositories.forget(repository, [first, last], t.signal);
+  await repositories.prune(repository, "routine", t.signal);
   const { backups } = await repositories.list(repository, undefined, t.signal);
   assert.deepEqual(backups.map(({ id }) => id).toReversed(), kept);
   assert.match(await plain("check"), /no errors were found/);
@@ -133,13 +132,13 @@ test("a live lock of the host's own restic is respected, and a lock that has exp
     () => locks().find((name) => /^[0-9a-f]{64}$/.test(name)),
     () => "restic locks the repository",
   );
-  await assert.rejects(repositories.prune(repository, t.signal), isRepositoryBusy);
+  await assert.rejects(repositories.prune(repository, "routine", t.signal), isRepositoryBusy);
   assert.deepEqual(locks(), [lock]);
   await repositories.list(repository, undefined, t.signal);
   holder.kill("SIGKILL");
   await once(holder, "exit");
   rmSync(join(location.url, "locks", lock));
   writeLock(location.url, await plain("cat", "masterkey"), Date.now() - 31 * 60_000);
-  await repositories.prune(repository, t.signal);
+  await repositories.prune(repository, "routine", t.signal);
   assert.deepEqual(locks(), []);
 });

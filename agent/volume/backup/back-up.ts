@@ -83,6 +83,7 @@ async function backUp(
       },
       mounts: [{ source: dir, target: `/${FILES_DIR}` }],
       files: { [MANIFEST_FILE]: JSON.stringify(manifest) },
+      onWaiting: (error) => progress({ error }),
       onProgress: (doneBytes) => progress({ doneBytes: Math.min(doneBytes, sizeBytes) }),
     },
     signal,

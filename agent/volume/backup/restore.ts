@@ -5,6 +5,7 @@ import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { checkStack } from "../request.ts";
+import { despitePrune } from "../restic/pack-index.ts";
 import { LONG, type Restic, SHORT } from "../restic/restic.ts";
 import { type Remote, findBackup } from "../restic/snapshots.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies } from "../types.ts";
@@ -43,7 +44,15 @@ export function restoreHandler(deps: RestoreDeps): JobHandler {
 }
 
 /** Fills the staged copy from the start, and leaves it incomplete. `dir` has the files. */
-export async function download(
+export function download(
+  deps: Omit<RestoreDeps, "copies">,
+  run: JobRun,
+  work: RestoreWork,
+): Promise<{ readonly dir: string; readonly result: JobResult }> {
+  return despitePrune(remoteOf(deps.restic, run), () => downloadOnce(deps, run, work), run.signal);
+}
+
+async function downloadOnce(
   deps: Omit<RestoreDeps, "copies">,
   run: JobRun,
   work: RestoreWork,

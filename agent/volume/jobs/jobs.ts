@@ -14,6 +14,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { PipeFrame, VolumePipeService } from "../../../proto/rpc/volume-pipe.ts";
 import type { JobHandler, JobRun, VolumeStaging } from "../types.ts";
+import { repositoryTroubleOf } from "../../../proto/model/volume/repository.ts";
 import { Activities } from "./activities.ts";
 import { type AssignedJob, AssignedJobs } from "./assigned.ts";
 import { type PeerLink, openPipe, servePipe } from "./pipe.ts";
@@ -120,7 +121,7 @@ export class VolumeJobs {
       if (error instanceof AssertionError) throw error;
       const about = { volume: job.volume, work: job.work?.$case ?? "", error: errorText(error) };
       if (!signal.aborted) this.#options.logger.warn("a volume job failed", about);
-      update({ state: FAILED, error: about.error });
+      update({ state: FAILED, error: about.error, repositoryTrouble: repositoryTroubleOf(error) });
     } finally {
       scope.abort(new SwarmError("Cancelled", "the volume job has ended"));
       scope.release();

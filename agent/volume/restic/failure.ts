@@ -11,7 +11,7 @@ const SECRET_CHARS_MIN = 12;
 const STACK_FRAME = /^\t|^[\w./-]+\.[\w.()*]+$/;
 
 /** It is the `repository` detail of the error. */
-export type Cause = "busy" | "no bucket" | "no repository" | "wrong password" | "other";
+export type Cause = "busy" | "damaged" | "full" | "no bucket" | "no repository" | "wrong password" | "other";
 
 interface Rule {
   readonly pattern: RegExp;
@@ -27,7 +27,7 @@ const RULES: readonly Rule[] = [
     pattern: /repository is already locked/,
     code: "Unavailable",
     cause: "busy",
-    text: "another restic process has locked it; try again later (the lock of a killed process expires after 30 minutes)",
+    text: "another restic process has locked it; the lock of a killed process expires after 30 minutes, or see 'tsswarm volume destination unlock --help'",
   },
   {
     pattern: /wrong password or no key found/,
@@ -51,6 +51,21 @@ const RULES: readonly Rule[] = [
     pattern: /^mounting .*: no such file or directory/,
     code: "NotFound",
     text: "the directory does not exist on this node; mount it at the same path on every node",
+  },
+  {
+    pattern:
+      /(?:Save\(<|\/repository\/|PutObject|sftp).*(?:no space left|quota|storage cap|minimum free|insufficient storage)/i,
+    code: "ResourceExhausted",
+    cause: "full",
+    text: "it is full; remove backups with 'tsswarm volume destination rm-backup', and free their space with 'tsswarm volume destination prune'",
+  },
+  {
+    pattern:
+      /index is not complete|packs from index missing|not found in (?:the )?(?:index|repository)|ciphertext verification failed|<data\/.*(?:no such file|does not exist)/,
+    code: "FailedPrecondition",
+    cause: "damaged",
+    text: "a backup needs data that is missing or corrupt; 'tsswarm volume destination check' lists the damaged backups",
+    quotes: true,
   },
   {
     pattern: /Access Denied|Access Key Id|request signature|security token|Forbidden/i,

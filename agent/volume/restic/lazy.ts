@@ -27,6 +27,10 @@ export function lazyRestic(options: ResticOptions): LazyRestic {
       removeKey: async (...args) => (await load()).removeKey(...args),
       list: async (...args) => (await load()).list(...args),
       forget: async (...args) => (await load()).forget(...args),
+      isIndexSound: async (...args) => (await load()).isIndexSound(...args),
+      repairIndex: async (...args) => (await load()).repairIndex(...args),
+      findDamage: async (...args) => (await load()).findDamage(...args),
+      unlock: async (...args) => (await load()).unlock(...args),
       prune: async (...args) => (await load()).prune(...args),
       storeState: async (...args) => (await load()).storeState(...args),
       async *fetchBlob(...args) {

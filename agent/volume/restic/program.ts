@@ -68,7 +68,7 @@ export function resticProgram(
     env: Object.fromEntries(Object.entries(env).filter(([, value]) => value !== "")),
     network: !isLocal,
     // A user waits for the other calls, and their time limit must hold on a busy node.
-    lowPriority: args[0] === "backup" || args[0] === "prune",
+    lowPriority: ["backup", "check", "prune"].includes(args[0] ?? ""),
     mounts: [
       { source: host.scratch, target: "/scratch", writable: true },
       ...(access === "extract" ? [] : [{ source: host.cache, target: "/cache", writable: true }]),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type ConfinedExit, findProgram, startConfined } from "../../../native/index.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
@@ -17,10 +17,10 @@ import { type RunDirs, Workspace } from "./workspace.ts";
 const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 /** Each takes about 60 MiB to derive its key. Transfers are not counted: the job runner limits them. */
 const SHORT_RUNS_MAX = 4;
-/** For calls that transfer no file data. */
-export const SHORT: Limits = { totalMs: 60_000 };
+/** For calls that transfer no file data. A listing reads about 1 KiB for each backup. */
+export const SHORT: Limits = { stallMs: 60_000, progressBytes: 2 ** 15 };
 /** Well under the 30 minutes after which others consider a lock stale, which a stalled restic cannot refresh. */
-export const LONG: Limits = { stallMs: 600_000 };
+export const LONG: Limits = { stallMs: 600_000, progressBytes: 2 ** 20 };
 
 export interface ResticOptions {
   /** For the cache and temporary files. */
@@ -38,6 +38,10 @@ export interface Command extends Invocation {
   readonly limits: Limits;
   /** How long to keep trying while the repository is locked. By default, only stale locks are removed. */
   readonly lockWaitMs?: number;
+  /** Receives the reason before each pause for a lock. */
+  readonly onWaiting?: ((reason: string) => void) | undefined;
+  /** Receives all error output, of which only the end is returned. */
+  readonly onErrors?: (text: string) => void;
   readonly input?: string;
   /** Files to provide in the root directory, by name. */
   readonly files?: Readonly<Record<string, Iterable<Uint8Array> | string>>;
@@ -50,6 +54,12 @@ export interface Command extends Invocation {
 
 export interface Outcome extends ConfinedExit {
   readonly stdout: string;
+}
+
+/** A repository, and the program that reaches it. */
+export interface Remote {
+  readonly restic: Restic;
+  readonly repository: BackupRepository;
 }
 
 export class Restic {
@@ -72,6 +82,7 @@ export class Restic {
         return await this.#queued(repository, command, signal);
       } catch (error) {
         if (!hasCause(error, "busy") || (!isFirst && clock.monotonicMs() >= untilMs)) throw error;
+        if (!isFirst) command.onWaiting?.(errorText(error));
       }
       if (!isFirst) await clock.sleep(backoff.nextMs(), signal);
       await this.#queued(repository, { args: ["unlock"], access: "write", limits: SHORT }, signal);
@@ -119,6 +130,7 @@ export class Restic {
       (kill) => startConfined(program, kill),
       {
         ...{ clock, limits, input: command.input, onOutput: command.onOutput ?? collect, onWritten: command.onWritten },
+        onErrors: command.onErrors,
         failure: (stopped) => stoppedFailure(repository, stopped),
       },
       signal,

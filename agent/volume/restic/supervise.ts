@@ -5,19 +5,24 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { printDuration } from "../../../proto/base/units.ts";
 
 const POLL_MS = 1_000;
+const UNCOUNTED_MS_MAX = 86_400_000;
 const INTERRUPT_MS = 3_000;
-/** More than retries, status lines and lock refreshes add up to during a stall. */
-const PROGRESS_BYTES_MIN = 2 ** 20;
 /** From 0.17, restic retries this for 15 minutes, even with wrong credentials. */
 const OPEN_FAILED = "Stat(<config/>) returned error";
 const OPEN_ATTEMPTS_MAX = 3;
 const STDERR_CHARS_MAX = 4_096;
 
-export type Limits = { readonly totalMs: number } | { readonly stallMs: number };
+/** restic is stopped once it has read and written less than `progressBytes` in `stallMs`. */
+export interface Limits {
+  readonly stallMs: number;
+  /** More than retries, status lines and lock refreshes add up to during a stall. */
+  readonly progressBytes: number;
+}
 
 export interface Supervision {
   readonly clock: Clock;
   readonly limits: Limits;
+  readonly onErrors: ((text: string) => void) | undefined;
   readonly input: string | undefined;
   readonly onOutput: (chunk: Buffer) => unknown;
   readonly onWritten: ((bytes: number) => void) | undefined;
@@ -28,7 +33,7 @@ export interface Supervision {
 /** Settles only after the process has exited. */
 export async function supervise(
   start: (kill: AbortSignal) => ConfinedProcess,
-  { clock, input, limits, onOutput, onWritten, failure }: Supervision,
+  { clock, input, limits, onErrors, onOutput, onWritten, failure }: Supervision,
   signal: AbortSignal,
 ): Promise<ConfinedExit> {
   signal.throwIfAborted();
@@ -45,6 +50,7 @@ export async function supervise(
   };
   let stderr = "";
   child.stderr.on("data", (text: string) => {
+    onErrors?.(text);
     stderr = (stderr + text).slice(-STDERR_CHARS_MAX);
     if (stderr.split(OPEN_FAILED).length > OPEN_ATTEMPTS_MAX) stop(failure({ why: "restic cannot open it", stderr }));
   });
@@ -54,11 +60,11 @@ export async function supervise(
     const io = child.io();
     if (io !== undefined) onWritten?.(io.writtenBytes);
     // Without counters, a stall cannot be told from work.
-    const bytes = io === undefined ? undefined : io.readBytes + io.writtenBytes;
-    if ("stallMs" in limits && (bytes === undefined || bytes - mark.bytes >= PROGRESS_BYTES_MIN))
-      mark = { atMs: clock.monotonicMs(), bytes: bytes ?? mark.bytes };
-    const [ms, what] = "stallMs" in limits ? [limits.stallMs, "made no progress for"] : [limits.totalMs, "took over"];
-    if (clock.monotonicMs() - mark.atMs >= ms) stop(failure({ why: `restic ${what} ${printDuration(ms)}`, stderr }));
+    const bytes = io === undefined ? mark.bytes : io.readBytes + io.writtenBytes;
+    if (bytes - mark.bytes >= limits.progressBytes) mark = { atMs: clock.monotonicMs(), bytes };
+    const ms = io === undefined ? UNCOUNTED_MS_MAX : limits.stallMs;
+    if (clock.monotonicMs() - mark.atMs >= ms)
+      stop(failure({ why: `restic made no progress for ${printDuration(ms)}`, stderr }));
   };
   cancelTimer = clock.after(POLL_MS, poll);
   const onAbort = (): void => stop(signal.reason);

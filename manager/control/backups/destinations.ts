@@ -14,6 +14,7 @@ import { newId } from "../../../proto/model/ids.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { checkErrorOf } from "../../../proto/model/volume/damage.ts";
 import { BACKUPS } from "../../../proto/model/volume/features.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -76,7 +77,7 @@ export async function updateDestination(
     const current = findDestination(tx, name);
     if (current.id !== id) throw new SwarmError("FailedPrecondition", `destination ${name} was replaced: try again`);
     checkUnshared(tx, { name, repository });
-    const next = { ...current, passphrase, repository };
+    const next = { ...current, passphrase, repository: { ...repository, damage: current.repository?.damage } };
     tx.backupDestinations.update(next);
     return next;
   });
@@ -90,7 +91,7 @@ export function* listDestinations(view: ReadTx, context: CallContext): Generator
     .toSorted((a, b) => a.name.localeCompare(b.name))
     .map((destination) => ({
       destination: redactFor(context, "backupDestination", destination),
-      error: whyLocked(destination) ?? "",
+      error: whyLocked(destination) ?? checkErrorOf(destination),
       scheduled: scheduled.filter(({ destinationId }) => destinationId === destination.id).length,
     }));
   for (const destinations of paginate(all, ListedBackupDestination)) yield { destinations };

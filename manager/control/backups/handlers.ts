@@ -4,6 +4,7 @@ import type { ClusterControl } from "../cluster-control.ts";
 import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
 import { listBackupStates, listBackups } from "./list.ts";
+import { maintainDestination } from "./maintenance/handler.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
 import { setSchedule } from "./schedule.ts";
 import { startBackup } from "./start.ts";
@@ -20,6 +21,7 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     listBackupDestinations: (_request, context) =>
       yieldBetweenPages(listDestinations(store.view(), context), { clock, signal: context.signal }),
     removeBackupDestination: ({ ref }, context) => removeDestination(deps, ref, context),
+    maintainBackupDestination: (request, { signal }) => maintainDestination(deps, request, signal),
     setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
     startBackup: (request) => startBackup(deps, request),
     listBackupStates: (request, { signal }) =>

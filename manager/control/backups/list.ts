@@ -78,6 +78,7 @@ async function read(
           createdAtMs,
           entries,
           id,
+          isDamaged = false,
           kind,
           node,
           series,
@@ -87,7 +88,7 @@ async function read(
         }) => ({
           ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
           ...listedSeries(series, repository),
-          isDamaged: false,
+          isDamaged,
           isEmpty: kind === "volume" && entries === 0,
         }),
       ),

@@ -7,6 +7,7 @@ import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Replacement } from "../../volumes/backups/restores.ts";
+import type { RepositoryActivity } from "./maintenance/activity.ts";
 
 export interface BackupDeps {
   readonly store: Store;
@@ -14,6 +15,7 @@ export interface BackupDeps {
   readonly random: Random;
   /** Absent if this manager cannot use backup destinations. */
   readonly repositories?: Repositories | undefined;
+  readonly repositoryActivity?: RepositoryActivity;
   /** Absent for callers with full access. */
   readonly backupAccess?: BackupAccess;
 }

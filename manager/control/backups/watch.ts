@@ -5,7 +5,6 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
-import type { ReadTx } from "../../store/tx.ts";
 import { isRunning } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
 import { copyId } from "../../volumes/copies.ts";
@@ -15,7 +14,7 @@ import type { BackupDeps } from "./types.ts";
 
 export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSignal): AsyncGenerator<BackupProgress> {
   const { backupAccess, store } = deps;
-  let last = progressOf(store.view(), id);
+  let last = progressOf(deps, id);
   backupAccess?.requireVolume(store.view(), (last.state ?? last.restore)?.volume ?? "");
   const watching = childSignal(signal);
   try {
@@ -23,7 +22,7 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
     yield last;
     for await (const { events } of later) {
       if (!events.some(({ kind }) => kind === "backupState" || kind.startsWith("volume"))) continue;
-      const progress = progressOf(store.view(), id);
+      const progress = progressOf(deps, id);
       if (!equalValues(progress, last)) yield progress;
       last = progress;
     }
@@ -33,7 +32,8 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
   }
 }
 
-function progressOf(view: ReadTx, id: string): BackupProgress {
+function progressOf(deps: BackupDeps, id: string): BackupProgress {
+  const view = deps.store.view();
   const state = view.backupStates.get(id);
   const restore = view.volumeRestores.get(id);
   if (state === undefined && restore === undefined)
@@ -42,12 +42,14 @@ function progressOf(view: ReadTx, id: string): BackupProgress {
   const { doneBytes = 0, error = "", totalBytes = 0 } = job?.status ?? {};
   const copy = restore && view.volumes.get(copyId({ name: restore.volume, nodeId: restore.nodeId }));
   const installError = copy === undefined ? "" : activationErrorOf(view, copy);
-  const waiting = job === undefined ? (state === undefined ? installError : waitingFor(view, state)) : error;
+  const waiting = job === undefined ? (state === undefined ? installError : waitingFor(deps, state)) : error;
   return { state, restore, doneBytes, totalBytes, waiting };
 }
 
-function waitingFor(view: ReadTx, state: BackupState): string {
-  if (!isRunning(state) || state.volume === "") return "";
+function waitingFor({ repositoryActivity, store }: BackupDeps, state: BackupState): string {
+  if (!isRunning(state)) return "";
+  if (state.volume === "") return repositoryActivity?.stateWaits.get(state.destinationId) ?? "";
+  const view = store.view();
   const source = sourceOf(view, state);
   if (source.kind === "waiting") return source.reason;
   return view.volumeJobs.all().some(({ work }) => work?.$case === "backup") ? "other backups are in progress" : "";

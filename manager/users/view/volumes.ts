@@ -37,10 +37,13 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
   {
     meta,
     work: (work) => (work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work),
-    status: maskOf<Jobs.VolumeJobStatus>()(["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId"], {
-      error: progressText,
-      warnings: () => [],
-    }),
+    status: maskOf<Jobs.VolumeJobStatus>()(
+      ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],
+      {
+        error: progressText,
+        warnings: () => [],
+      },
+    ),
   },
 );
 

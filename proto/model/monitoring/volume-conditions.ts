@@ -1,11 +1,12 @@
 // The conditions of backups, replicas and moves that raise alerts and that the dashboard lists as needing attention. Pure.
 
 import type { UnixMs } from "../../base/clock.ts";
-import type { BackupState } from "../../gen/backups.ts";
+import type { BackupDestination, BackupState } from "../../gen/backups.ts";
 import type { VolumeJob } from "../../gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
 import { backupErrorOf, backupHealthOf } from "../volume/backup-health.ts";
+import { checkErrorOf } from "../volume/damage.ts";
 import { CANCELLED_ERROR, hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
@@ -19,6 +20,13 @@ export interface NamedVolume {
   readonly copies: readonly VolumeCopy[];
   readonly jobs: readonly VolumeJob[];
   readonly services: readonly NormalizedService[];
+}
+
+export function backupDamaged(destination: BackupDestination | undefined): Finding {
+  if (destination === undefined || checkErrorOf(destination) === "") return "well";
+  const { name, repository } = destination;
+  const reason = `${checkErrorOf(destination)}; run "tsswarm volume destination check ${name}"`;
+  return { objectName: name, reason, occurrence: repository?.damage === undefined ? "unchecked" : "damaged" };
 }
 
 export function backupFailed(state: BackupState | undefined, now: UnixMs): Finding {

@@ -15,6 +15,7 @@ export const ALERT_EVENTS = [
   "update-failed",
   "no-quorum",
   "certificate",
+  "backup-damaged",
   "backup-failed",
   "backup-overdue",
   "replica",

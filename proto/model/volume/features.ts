@@ -51,6 +51,24 @@ const BACKUP_TIME_ZONE: Feature = {
   otherwise: "refuse",
 };
 
+/** An older manager drops them, and later checks find the damage again. */
+const CHECK_RESULTS: Feature = {
+  level: 4,
+  what: "the result of a repository's check",
+  fields: [
+    ...["BackupDestination.repository.damage?", "BackupDestination.checkedAtMs?", "BackupDestination.checkError?"],
+    ...["BackupDestination.checkRound?", "VolumeJob.status.repositoryTrouble?"],
+  ],
+  otherwise: "store",
+};
+
+const CHECK_SCHEDULE: Feature = {
+  level: 4,
+  what: "a schedule for checking a destination",
+  fields: ["BackupDestination.checkSchedule?"],
+  otherwise: "refuse",
+};
+
 const PLUGINS: Feature = {
   level: 3,
   what: "a volume plugin",
@@ -66,6 +84,8 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_JOBS,
   VOLUME_PLACEMENT,
   BACKUPS,
+  CHECK_RESULTS,
+  CHECK_SCHEDULE,
   BACKUP_SERIES,
   BACKUP_TIME_ZONE,
 ];

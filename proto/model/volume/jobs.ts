@@ -46,6 +46,7 @@ export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
   return {
     ...status,
     error: line(status.error),
+    ...(status.repositoryTrouble !== undefined && { repositoryTrouble: line(status.repositoryTrouble) }),
     doneBytes: bytes(status.doneBytes),
     totalBytes: bytes(status.totalBytes),
     snapshotId: line(status.snapshotId, SNAPSHOT_ID_LENGTH_MAX),

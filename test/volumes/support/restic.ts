@@ -42,17 +42,22 @@ export function resticRig(t: TestContext, options: Partial<ResticOptions> = {}):
   };
 }
 
-/** Leaves an exclusive lock as a killed restic would, in restic's documented format, and returns its path. */
+/** Leaves an exclusive lock as a killed restic would, and returns its path. */
 export function writeLock(url: string, masterKeyJson: string, atMs: number): string {
+  const lock = { time: new Date(atMs).toISOString(), exclusive: true, hostname: "dead", pid: 2 };
+  return writeEncrypted(join(url, "locks"), lock, masterKeyJson);
+}
+
+/** Writes a file in restic's documented format, and returns its path. */
+export function writeEncrypted(dir: string, value: object, masterKeyJson: string): string {
   const { encrypt, mac } = JSON.parse(masterKeyJson) as { encrypt: string; mac: { k: string; r: string } };
   const nonce = Buffer.alloc(16, 7);
-  const lock = JSON.stringify({ time: new Date(atMs).toISOString(), exclusive: true, hostname: "dead", pid: 2 });
-  const data = createCipheriv("aes-256-ctr", Buffer.from(encrypt, "base64"), nonce).update(lock);
+  const data = createCipheriv("aes-256-ctr", Buffer.from(encrypt, "base64"), nonce).update(JSON.stringify(value));
   const pad = createCipheriv("aes-128-ecb", Buffer.from(mac.k, "base64"), null).update(nonce);
   const key = Buffer.concat([Buffer.from(mac.r, "base64"), pad]).toString("hex");
   const tag = execFileSync("openssl", ["mac", "-macopt", `hexkey:${key}`, "-binary", "POLY1305"], { input: data });
   const file = Buffer.concat([nonce, data, tag]);
-  const path = join(url, "locks", createHash("sha256").update(file).digest("hex"));
+  const path = join(dir, createHash("sha256").update(file).digest("hex"));
   writeFileSync(path, file);
   return path;
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
+import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
@@ -10,6 +11,7 @@ import { forEachRef } from "../../refs.ts";
 import { readPassphrase } from "../../system/backup-secrets.ts";
 import { warnAll } from "../cluster.ts";
 import { type LocationOptions, addLocationFlags, readRepository } from "./location.ts";
+import { addMaintenanceCommands } from "./maintenance.ts";
 import { REPOSITORY_TIMEOUT_MS } from "./progress.ts";
 
 const COLUMNS: Columns = [
@@ -76,6 +78,8 @@ export function addDestinationCommands(command: Command, context: Context): void
         warnAll(context, warnings);
       });
     });
+
+  addMaintenanceCommands(command, context);
 }
 
 async function requestOf(
@@ -89,8 +93,12 @@ async function requestOf(
 
 function rowOf({ destination, error, scheduled }: ListedBackupDestination): Row {
   const { accessKeyId = "", region = "", url = "" } = destination?.repository ?? {};
+  const { cron, readPercent } = checkScheduleOf(destination ?? {});
   return {
     AccessKeyID: accessKeyId,
+    CheckedAt: destination?.checkedAtMs === undefined ? "" : new Date(destination.checkedAtMs).toISOString(),
+    CheckReadData: `${readPercent}%`,
+    CheckSchedule: cron === "" ? "none" : cron,
     Error: error,
     Name: destination?.name ?? "",
     Region: region,

@@ -4,11 +4,12 @@ import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { BackupProgress } from "../../../../proto/gen/backup-control.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { type Context, warn } from "../../context.ts";
 import { withRetries } from "../../stack/retry.ts";
 
 /** For calls in which the leader opens a repository. */
-export const REPOSITORY_TIMEOUT_MS = 300_000;
+export const REPOSITORY_TIMEOUT_MS: number = LONG_TIMEOUT_MS;
 const LINE_INTERVAL_MS = 2_000;
 
 interface Followed {

@@ -1,0 +1,135 @@
+// `volume destination check`, `prune`, `rm-backup` and `unlock`.
+
+import type { Command } from "commander";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
+import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
+import type { RepositoryDamage } from "../../../../proto/gen/backup-specs.ts";
+import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { type Context, print, warn } from "../../context.ts";
+import { parseIntegerFlag } from "../../options.ts";
+
+const NAMES_HELP = "Destinations (default: all)";
+
+interface Task {
+  readonly action: MaintenanceRequest["action"];
+  readonly report: (name: string, result: MaintenanceProgress) => string;
+}
+
+export function addMaintenanceCommands(command: Command, context: Context): void {
+  command
+    .command("check")
+    .description("Verify the backups in a destination, now or on a schedule")
+    .argument("[name...]", NAMES_HELP)
+    .option("--read-data <uint>", "Percentage of the data to read (default: as scheduled, at first 10)", (text) =>
+      parseIntegerFlag(text.replace(/%$/, ""), { flag: "--read-data", min: 0, max: 100 }),
+    )
+    .option("--schedule <string>", "Check on this cron schedule, in UTC, instead of now; 'none' turns checks off")
+    .action((names: readonly string[], { readData, schedule }: { readData?: number; schedule?: string }) => {
+      if (schedule === "") throw invalid("--schedule needs a cron expression, or 'none'");
+      return runOnEach(context, names, {
+        action: { $case: "check", value: { readPercent: readData, cron: schedule === "none" ? "" : schedule } },
+        report: schedule === undefined ? checkReport : scheduleReport,
+      });
+    });
+
+  command
+    .command("prune")
+    .description("Apply retention now, and free the space that no backup uses")
+    .argument("[name...]", NAMES_HELP)
+    .action((names: readonly string[]) =>
+      runOnEach(context, names, {
+        action: { $case: "prune", value: {} },
+        report: (name, { removed }) =>
+          `Removed ${count(removed, "expired backup")} from ${name}, and freed unused space.`,
+      }),
+    );
+
+  command
+    .command("rm-backup")
+    .description("Delete one or more backups from a destination")
+    .argument("<name>")
+    .argument("<backup...>", "IDs of the backups")
+    .option("-f, --force", "Delete even the last good backup of a volume")
+    .action((name: string, refs: readonly string[], { force = false }: { force?: boolean }) =>
+      runOnEach(context, [name], {
+        action: { $case: "remove", value: { refs, force } },
+        report: (_name, { removed }) =>
+          `Removed ${count(removed, "backup")}. Free the space with "tsswarm volume destination prune ${name}".`,
+      }),
+    );
+
+  command
+    .command("unlock")
+    .description("Remove the locks that killed processes left in a destination")
+    .argument("[name...]", NAMES_HELP)
+    .option("-f, --force", "Also remove locks that are less than 30 minutes old")
+    .action((names: readonly string[], { force = false }: { force?: boolean }) => {
+      if (force && names.length === 0) throw invalid("--force needs the name of a destination");
+      return runOnEach(context, names, {
+        action: { $case: "unlock", value: { force } },
+        report: (name, { removed }) => `Removed ${count(removed, "lock")} from ${name}.`,
+      });
+    });
+}
+
+/** A destination that fails does not stop the others. */
+async function runOnEach(context: Context, names: readonly string[], { action, report }: Task): Promise<void> {
+  for (const destination of names.length > 0 ? names : await allNames(context)) {
+    try {
+      const result = await run(context, { destination, action });
+      print(context, report(destination, result));
+      if (result.damage !== undefined) context.exit(1);
+    } catch (error) {
+      if (!isSwarmError(error) || context.signal.aborted || names.length === 1) throw error;
+      warn(context, `Error response from daemon: destination ${destination}: ${errorText(error)}`);
+      context.exit(1);
+    }
+  }
+}
+
+async function allNames(context: Context): Promise<readonly string[]> {
+  const pages = (await context.control()).listBackupDestinations({}, { signal: context.signal });
+  const names = (await collectPages(pages)).destinations.flatMap(({ destination }) => destination?.name ?? []);
+  if (names.length > 0) return names;
+  throw new SwarmError("NotFound", 'there is no backup destination: add one with "tsswarm volume destination add"');
+}
+
+async function run(context: Context, request: MaintenanceRequest): Promise<MaintenanceProgress> {
+  const control = await context.control();
+  let shown = "";
+  for await (const progress of control.maintainBackupDestination(request, { signal: context.signal })) {
+    if (progress.isDone) return progress;
+    if (progress.waiting !== shown) warn(context, `Waiting: ${progress.waiting}`);
+    shown = progress.waiting;
+  }
+  throw new SwarmError("Unavailable", "the manager stopped responding: run the command again");
+}
+
+function checkReport(name: string, { damage, readPercent }: MaintenanceProgress): string {
+  if (damage === undefined) return `Found no damage in ${name}, after reading ${readPercent}% of its data.`;
+  return [`Destination ${name}: ${damageText(damage)}.`, ...damageLines(name, damage)].join("\n");
+}
+
+function damageLines(name: string, { backupIds, packIds }: RepositoryDamage): readonly string[] {
+  const again = `"tsswarm volume destination check ${name}"`;
+  return [
+    ...backupIds.map((id) => `Damaged backup: ${shortBackupId(id)}`),
+    ...packIds.map((id) => `Corrupt file: ${packPath(id)}`),
+    packIds.length > 0
+      ? `Replace each corrupt file with a good version, or move it out of the repository. Then run ${again}.`
+      : `Back up the affected volumes, which stores their data again and may repair older backups. Then run ${again}.`,
+    `Remove backups that stay damaged with "tsswarm volume destination rm-backup ${name} ID".`,
+  ];
+}
+
+function scheduleReport(name: string, { nextAtMs, readPercent }: MaintenanceProgress): string {
+  if (nextAtMs === 0) return `Turned off the scheduled checks of ${name}.`;
+  const first = new Date(nextAtMs).toISOString().replace(/\.\d+/, "");
+  return `Scheduled checks of ${name} that read ${readPercent}% of its data. The next one starts at ${first}.`;
+}
+
+function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}

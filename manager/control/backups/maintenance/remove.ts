@@ -1,0 +1,72 @@
+// Removes the backups and the locks that an admin names.
+
+import { SwarmError, invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import type { RemoveBackups } from "../../../../proto/gen/backup-maintenance.ts";
+import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
+import { isRunning } from "../../../volumes/backups/runs.ts";
+import { correctLastBackups } from "./last-backups.ts";
+import { type Maintenance, changeDestination, exclusively, inTurn } from "./turns.ts";
+
+const REFS_MAX = 10_000;
+
+/** Returns the full IDs. It removes none unless all may be removed. */
+export async function removeBackups(work: Maintenance, { force, refs }: RemoveBackups): Promise<readonly string[]> {
+  const { repositories } = work;
+  if (refs.length === 0 || refs.length > REFS_MAX) throw invalid(`specify 1 to ${REFS_MAX} backups`);
+  const bad = refs.find((ref) => !/^[0-9a-f]{8,64}$/.test(ref));
+  if (bad !== undefined)
+    throw invalid(`invalid backup ${JSON.stringify(bad.slice(0, 64))}: use an ID that "tsswarm volume backups" lists`);
+  // An attempt that a restore interrupts may already have removed some.
+  let ids: ReadonlySet<string> | undefined;
+  return exclusively(work, async (repository, signal) => {
+    const { backups } = await repositories.list(repository, undefined, signal);
+    const chosen = (ids ??= resolve(backups, refs));
+    if (!force) checkNoneIsLast(backups, chosen);
+    await changeDestination(work, { needsPrune: true });
+    const left = backups.map(({ id }) => id).filter((id) => chosen.has(id));
+    // This also follows a removal that fails partway.
+    await repositories.forget(repository, left, signal).finally(() => correctLastBackups(work));
+    return [...chosen];
+  });
+}
+
+function resolve(backups: readonly StoredBackup[], refs: readonly string[]): ReadonlySet<string> {
+  const byShortId = Map.groupBy(backups, ({ id }) => shortBackupId(id));
+  const idOf = (ref: string): string => {
+    const [backup, other] = byShortId.get(shortBackupId(ref))?.filter(({ id }) => id.startsWith(ref)) ?? [];
+    if (backup === undefined)
+      throw new SwarmError("NotFound", `the destination has no backup ${ref}: "tsswarm volume backups" lists them`);
+    if (other !== undefined) throw invalid(`backup ${ref} is ambiguous: give more of its ID`);
+    return backup.id;
+  };
+  return new Set(refs.map(idOf));
+}
+
+function checkNoneIsLast(backups: readonly StoredBackup[], ids: ReadonlySet<string>): void {
+  const good = backups.filter(({ entries, isDamaged }) => entries > 0 && isDamaged !== true);
+  for (const group of Map.groupBy(good, ({ clusterId, stack, volume }) => `${clusterId}/${stack}/${volume}`).values())
+    if (group[0] !== undefined && group.every(({ id }) => ids.has(id)))
+      throw preconditionError(
+        `${backupSubject(group[0])} would have no good backup left in the destination: add --force to remove it anyway`,
+      );
+}
+
+/** Returns how many locks it removed. A prune would delete the data of a backup that has lost its lock. */
+export function removeLocks(work: Maintenance, { force }: { readonly force: boolean }): Promise<number> {
+  const { repositoryActivity, destinationId, repositories, store } = work;
+  return inTurn(work, (repository, signal) => {
+    const view = store.view();
+    const writing = view.backupStates
+      .all()
+      .filter((state) => state.destinationId === destinationId && isRunning(state))
+      .find(({ id, volume }) =>
+        volume === ""
+          ? !repositoryActivity.stateWaits.has(destinationId)
+          : view.volumeJobs.byOwner(id).some(({ status }) => status.error === ""),
+      );
+    if (force && writing !== undefined)
+      throw preconditionError(`the backup of ${backupSubject(writing)} is in progress and needs its lock: wait for it`);
+    return repositories.unlock(repository, force ? "all" : "expired", signal);
+  });
+}
