@@ -14,11 +14,7 @@ import type { RepositoryActivity } from "../control/backups/maintenance/activity
 import { checkRepository } from "../control/backups/maintenance/check.ts";
 import { cleanUp } from "../control/backups/maintenance/cleanup.ts";
 import { outcomeOf } from "../control/backups/maintenance/outcome.ts";
-import {
-  type Maintenance,
-  destinationOf,
-  whyNeeded,
-} from "../control/backups/maintenance/turns.ts";
+import { type Maintenance, destinationOf, whyNeeded } from "../control/backups/maintenance/turns.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { Store } from "../store/store.ts";
 import { whyLocked } from "../volumes/backups/jobs.ts";

@@ -74,8 +74,14 @@ test("a server that is silent or gone fails the call", async (t) => {
   const url = `s3:http://127.0.0.1:${(server.address() as AddressInfo).port}/backups`;
   const location = BackupRepository.create({ url, accessKeyId: "some-key", secretAccessKey: "some-secret" });
   try {
-    await assert.rejects(repositories.connect(location, PASSPHRASE, t.signal), /made no progress for 2s; check that the storage/);
-    await assert.rejects(repositories.prune({ ...location, password: "x" }, "routine", t.signal), /made no progress for 2s/);
+    await assert.rejects(
+      repositories.connect(location, PASSPHRASE, t.signal),
+      /made no progress for 2s; check that the storage/,
+    );
+    await assert.rejects(
+      repositories.prune({ ...location, password: "x" }, "routine", t.signal),
+      /made no progress for 2s/,
+    );
   } finally {
     for (const socket of sockets) socket.destroy();
     server.close();

@@ -21,7 +21,11 @@ export function keepReserve(remote: Remote, signal: AbortSignal): Promise<void> 
     if ((existing?.size ?? 0) >= blocks * BLOCK_BYTES) return;
     await rm(path, { force: true });
     // "wx" follows no symbolic link that another node put there.
-    await writeFile(path, incompressible(remote.restic.options.random, blocks), { flag: "wx", mode: 0o600, signal: until });
+    await writeFile(path, incompressible(remote.restic.options.random, blocks), {
+      flag: "wx",
+      mode: 0o600,
+      signal: until,
+    });
   });
 }
 
