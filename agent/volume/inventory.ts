@@ -46,6 +46,7 @@ export class VolumeInventory {
         present: record !== undefined,
         hasData: record !== undefined && this.#filled.has(record),
         shared: record !== undefined && isExternal(record),
+        ...(record === undefined ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
         ...(disk === undefined ? {} : { disk }),
       };
     });

@@ -16,7 +16,14 @@ export async function checkIsolationKnown(
 ): Promise<void> {
   const used = specs
     .flatMap((spec) => features.in("service", { spec: spec && withKeptSettings(spec, undefined) }))
-    .find((each) => ISOLATION_SETTINGS.includes(each) || ROUTE_FEATURES.includes(each) || each === MOUNT_OPTIONS);
+    .toSorted((a, b) => b.level - a.level)
+    .find(
+      (each) =>
+        (each.level > MOUNT_OPTIONS.level && each.otherwise === "refuse") ||
+        ISOLATION_SETTINGS.includes(each) ||
+        ROUTE_FEATURES.includes(each) ||
+        each === MOUNT_OPTIONS,
+    );
   if (used !== undefined) await checkDaemonSupports(context, used);
 }
 

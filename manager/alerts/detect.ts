@@ -15,6 +15,8 @@ import {
   backupDamaged,
   backupFailed,
   backupOverdue,
+  backupScheduleEnded,
+  backupSeriesLeft,
   moveFailed,
   nextReplicaTrouble,
   replicaTrouble,
@@ -59,6 +61,12 @@ export const CHECKS: readonly Check[] = [
     objectType: "certificate",
     find: (view, id, now) => certificateTrouble(view.certificates.get(id), now),
     nextAtMs: (view, id, now) => nextTrouble(view.certificates.get(id), now),
+  },
+  { event: "backup-series", objectType: "backup", find: (view, id) => backupSeriesLeft(view.backupStates.get(id)) },
+  {
+    event: "backup-unscheduled",
+    objectType: "backup",
+    find: (view, id) => backupScheduleEnded(view.backupStates.get(id)),
   },
   {
     event: "backup-damaged",

@@ -29,6 +29,8 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
   certificate: { firing: "needs attention", resolved: "no longer needs attention" },
   "backup-damaged": { firing: "did not pass its check", resolved: "no longer has a failed check" },
+  "backup-series": { firing: "began a new series", resolved: "no longer needs a choice of series" },
+  "backup-unscheduled": { firing: "lost a schedule", resolved: "no longer needs a schedule" },
   "backup-failed": { firing: "failed", resolved: "is no longer failing" },
   "backup-overdue": { firing: "is overdue", resolved: "is no longer overdue" },
   replica: { firing: "has an outdated or missing replica", resolved: "no longer has an outdated or missing replica" },

@@ -27,6 +27,7 @@ const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
   createNetwork: "network",
   updateNode: "node",
   updateCluster: "cluster",
+  setBackupSchedule: "backupDestination",
   setRedis: "redisSetting",
 };
 
@@ -52,6 +53,7 @@ export function checkLeaderSupports(
   const hasWorkerUrl = ((call.request as Partial<SetRedisRequest>).workerUrl ?? "") !== "";
   const unknown = specsOf(call)
     .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
+    .concat(call.name === "setBackupSchedule" ? finder.in(kind, { schedules: [call.request] }) : [])
     .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
     .concat(hasWorkerUrl ? [REDIS_WORKER_URL] : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");

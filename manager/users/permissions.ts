@@ -40,6 +40,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeBackupDestination: "admin",
   maintainBackupDestination: "admin",
   setBackupSchedule: "admin",
+  dismissBackupAlerts: "deploy",
   startBackup: "deploy",
   listBackupStates: "view",
   listBackups: "deploy",

@@ -3,7 +3,9 @@
 
 import { hash } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
+import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
 
 /** The cluster's state has only one origin. */
 export const STATE_ORIGIN = "state";
@@ -17,6 +19,22 @@ export function originOf(copy: NormalizedVolumeCopy): string {
 export function withNewOrigin(copy: NormalizedVolumeCopy, now: UnixMs): NormalizedVolumeCopy {
   const origin = originText("new", copy, Math.max(now, beganAtMs(originOf(copy)) + 1));
   return { ...copy, origin, restoredFrom: undefined };
+}
+
+/** Returns `after`, the record with the report applied, with a new origin if the node has created the volume again. */
+export function withReportedOrigin(
+  { after, before }: Readonly<Record<"after" | "before", NormalizedVolumeCopy>>,
+  { createdAtMs, removed }: VolumeReport,
+  now: UnixMs,
+): NormalizedVolumeCopy {
+  // The original directory may yet be put back.
+  if (after.missing) return after;
+  const dated = { ...after, createdAtMs };
+  // Data with an epoch was put there by the leader, which has set its origin.
+  if (awaitsActivation(after) || (after.disk?.epoch ?? 0) > 0) return dated;
+  const isComparable = createdAtMs !== undefined && before.createdAtMs !== undefined;
+  const isOther = isComparable ? createdAtMs !== before.createdAtMs : before.missing;
+  return removed || isOther || (before.disk?.epoch ?? 0) > 0 ? withNewOrigin(dated, now) : dated;
 }
 
 /** The fields of a copy that continues `source`. */

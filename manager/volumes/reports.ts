@@ -8,6 +8,7 @@ import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
+import { withReportedOrigin } from "./origin.ts";
 
 /** Leaves room in a transaction for the cluster object. */
 const CHANGES_MAX = 190;
@@ -63,7 +64,9 @@ function storeReport(
     if (!tx.fits(CHANGES_MAX, [other])) return false;
     putCopies(tx, [other]);
   }
-  const next = report.present ? present(report.removed ? blank(copy) : copy, report) : absent(copy, report);
+  const after = report.present ? present(report.removed ? blank(copy) : copy, report) : absent(copy, report);
+  const next =
+    after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
   if (next === undefined ? !isStored : isStored && isSame(next, copy)) return true;
   if (!tx.fits(CHANGES_MAX, [copy])) return false;
   if (next === undefined) tx.volumes.remove(copy.id);
@@ -115,7 +118,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 }
 
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
-  const flags = ["hasData", "missing", "reported", "shared", "stale"] as const;
+  const flags = ["hasData", "missing", "reported", "shared", "stale", "origin", "createdAtMs"] as const;
   const epochs = ["disk", "activation", "retirement"] as const;
   if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);

@@ -99,6 +99,7 @@ const BACKUP = {
   properties: {
     destination: { description: "The name of a backup destination.", type: "string" },
     schedule: settingSchema({ type: "cron", ...NO_COLUMNS }),
+    schedule_time_zone: settingSchema({ type: "timeZone", ...NO_COLUMNS }),
     keep: { type: "object", properties: Object.fromEntries(KEEP_RULES.map((rule) => [rule, COUNT])), ...CLOSED },
   },
   ...CLOSED,

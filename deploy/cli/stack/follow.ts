@@ -4,6 +4,7 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
+import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -49,12 +50,16 @@ export async function followDeployment(context: Context, request: StackRequest, 
 }
 
 async function routedServices(context: Context, stack: string): Promise<readonly string[]> {
+  return (await serviceSpecsOf(context, stack)).flatMap(({ name, routes }) => (routes === undefined ? [] : name));
+}
+
+export async function serviceSpecsOf(context: Context, stack: string): Promise<readonly ServiceSpec[]> {
   const control = await context.control();
   const filters = [{ key: "label", values: [`${STACK_LABEL}=${stack}`] }];
   const { services } = await withRetries(context, () =>
     collectPages(control.listServices({ filters }, { signal: context.signal })),
   );
-  return services.flatMap(({ service }) => (service?.spec?.routes === undefined ? [] : service.spec.name));
+  return services.flatMap(({ service }) => service?.spec ?? []);
 }
 
 export async function showSteps(

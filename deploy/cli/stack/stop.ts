@@ -2,11 +2,14 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
+import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../proto/model/service/stack.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
-import { type FollowOptions, followDeployment, showSteps } from "./follow.ts";
+import { type FollowOptions, followDeployment, serviceSpecsOf, showSteps } from "./follow.ts";
 import { withRetries } from "./retry.ts";
 import { failureText } from "./report.ts";
 
@@ -14,6 +17,7 @@ export async function removeStacks(context: Context, stacks: readonly string[], 
   const control = await context.control();
   await forEachRef(context, stacks, async (stack) => {
     const request = { stack, requestId: newId(systemRandom) };
+    const before = await schedulesOf(context, stack);
     try {
       await withRetries(context, () => control.removeStack(request, { signal: context.signal }));
     } catch (error) {
@@ -21,16 +25,24 @@ export async function removeStacks(context: Context, stacks: readonly string[], 
       warn(context, `Nothing found in stack: ${stack}`);
       return;
     }
+    for (const warning of new Set(scheduleWarnings({ before, after: [] }))) warn(context, warning);
     await followDeployment(context, request, options);
   });
 }
 
 export async function cancelDeploy(context: Context, stack: string, options: FollowOptions): Promise<void> {
   const control = await context.control();
+  const before = await schedulesOf(context, stack);
   const { requestId } = await control.cancelDeployment({ stack, requestId: "" }, { signal: context.signal });
   if (options.detach === true) return;
   const { deployment } = await showSteps(context, { stack, requestId }, {});
+  const after = await schedulesOf(context, stack);
+  for (const warning of new Set(scheduleWarnings({ before, after }))) warn(context, warning);
   if (deployment.state !== DeploymentState.ROLLED_BACK)
     throw new SwarmError("FailedPrecondition", failureText(deployment));
   print(context, `Stack ${stack} is rolled back`);
+}
+
+async function schedulesOf(context: Context, stack: string): Promise<readonly BackupSchedule[]> {
+  return (await serviceSpecsOf(context, stack)).flatMap(backupSchedulesOf);
 }

@@ -161,6 +161,7 @@ export type VolumeExtension = Mapping<{ backup: readonly VolumeBackup[] }>;
 export type VolumeBackup = Mapping<{
   destination: string;
   schedule: string;
+  schedule_time_zone: string;
   keep: Mapping<Record<"last" | "hourly" | "daily" | "weekly" | "monthly" | "yearly", number>>;
 }>;
 export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;

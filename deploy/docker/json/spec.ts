@@ -159,8 +159,8 @@ function autoscaleJson(policy: AutoscalePolicy): Json {
 }
 
 /** A tsswarm extension. */
-function backupJson({ cron, destination, keep, volume }: BackupSchedule): Json {
-  const schedule = { Volume: volume, Destination: destination, Schedule: cron };
+function backupJson({ cron, destination, keep, timeZone, volume }: BackupSchedule): Json {
+  const schedule = { Volume: volume, Destination: destination, Schedule: cron, ...compact({ TimeZone: timeZone }) };
   if (keep === undefined) return schedule;
   const { daily, hourly, last, monthly, weekly, yearly } = keep;
   const Keep = compact({ Last: last, Hourly: hourly, Daily: daily, Weekly: weekly, Monthly: monthly, Yearly: yearly });

@@ -3,6 +3,7 @@
 import type { ClusterControl } from "../cluster-control.ts";
 import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
+import { dismissAlerts } from "./dismiss.ts";
 import { listBackupStates, listBackups } from "./list.ts";
 import { maintainDestination } from "./maintenance/handler.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
@@ -23,6 +24,7 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     removeBackupDestination: ({ ref }, context) => removeDestination(deps, ref, context),
     maintainBackupDestination: (request, { signal }) => maintainDestination(deps, request, signal),
     setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
+    dismissBackupAlerts: (request) => dismissAlerts(deps, request),
     startBackup: (request) => startBackup(deps, request),
     listBackupStates: (request, { signal }) =>
       yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),

@@ -3,7 +3,7 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
-import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import {
@@ -12,6 +12,7 @@ import {
   nextBackupAtMs,
   unschedulableReason,
 } from "../../../proto/model/volume/backup-schedule.ts";
+import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
@@ -27,15 +28,16 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
   const destination = findDestination(tx, request.destination);
   const { name } = destination;
   const others = destination.schedules.filter((schedule) => schedule.volume !== volume);
+  const before = destination.schedules.filter((schedule) => schedule.volume === volume);
   const services = tx.backupStates.byVolume(volume).find((state) => state.destinationName === name)?.services ?? [];
   const ofServices = services.map(
     (service) => `service ${service} has its own schedule, which only its stack file changes`,
   );
   if (cron === "") {
-    if (others.length === destination.schedules.length)
+    if (before.length === 0)
       throw new SwarmError("NotFound", ofServices[0] ?? `${backupSubject(request)} has no schedule for ${name}`);
     tx.backupDestinations.update({ ...destination, schedules: others });
-    return { destination: name, nextAtMs: 0, warnings: ofServices };
+    return { destination: name, nextAtMs: 0, warnings: [...scheduleWarnings({ before, after: [] }), ...ofServices] };
   }
   const schedule = {
     ...request,
@@ -49,6 +51,7 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
   tx.backupDestinations.update({ ...destination, schedules: [...others, schedule] });
   const source = volume === "" ? undefined : sourceOf(tx, { volume, services, manual: undefined });
   const warnings = [
+    ...scheduleWarnings({ before, after: [schedule] }),
     ...ofServices,
     ...(source?.kind === "impossible" ? [`a backup would fail now: ${source.reason}`] : []),
   ];
@@ -87,17 +90,22 @@ export function backupWarnings(
     const reason = unschedulableReason(after, volume);
     return reason === undefined ? [] : [`scheduled backups of volume ${volume} may now fail: ${reason}`];
   });
-  return [...endedWarnings(before, after), ...broken];
+  return [...scheduleWarnings({ before: backupSchedulesOf(before ?? {}), after: backupSchedulesOf(after) }), ...broken];
 }
 
-/** No alert follows, because a volume without a schedule is never overdue. */
-function endedWarnings(before: NormalizedServiceSpec | undefined, after: NormalizedServiceSpec): readonly string[] {
-  const subjects = (spec: Pick<NormalizedServiceSpec, "backups">): ReadonlySet<string> =>
-    new Set(backupSchedulesOf(spec).map(({ destination, volume }) => `volume ${volume} to ${destination}`));
-  const kept = subjects(after);
-  return [...subjects(before ?? {})]
-    .filter((subject) => !kept.has(subject))
-    .map(
-      (subject) => `the service no longer schedules backups of ${subject}: check "tsswarm volume backups --schedules"`,
-    );
+export function removalWarnings(spec: NormalizedServiceSpec): readonly string[] {
+  return scheduleWarnings({ before: backupSchedulesOf(spec), after: [] }).map(
+    (text) => `service ${spec.name}: ${text}`,
+  );
+}
+
+/** A 0.3.0 client drops the newer settings of the schedules when it writes a spec back. */
+export function withScheduleSettingsOf(
+  before: NormalizedServiceSpec,
+  requested: NormalizedServiceSpec,
+): NormalizedServiceSpec {
+  const known = backupSchedulesOf(before).map(({ cron, destination, keep, volume }) =>
+    BackupSchedule.create({ cron, destination, keep, volume }),
+  );
+  return equalValues(known, requested.backups?.schedules) ? { ...requested, backups: before.backups } : requested;
 }

@@ -18,7 +18,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { backupWarnings } from "../backups/schedule.ts";
+import { backupWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
@@ -70,10 +70,14 @@ export async function updateService(
     const merged =
       requested &&
       withEffectiveDigest(
-        effectiveSpec(tx, request.knowsUserns === true ? requested : withUsernsOf(before, requested), {
-          before,
-          store: deps.store,
-        }),
+        effectiveSpec(
+          tx,
+          withScheduleSettingsOf(before, request.knowsUserns === true ? requested : withUsernsOf(before, requested)),
+          {
+            before,
+            store: deps.store,
+          },
+        ),
         {
           before,
           isResolved: request.imageResolved === true,

@@ -14,7 +14,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
-import { backupWarnings } from "../backups/schedule.ts";
+import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
 import { warningsOf } from "../services/services.ts";
 import { omittedLogWarnings } from "../services/log-warnings.ts";
 import type { Draft } from "./draft.ts";
@@ -55,6 +55,7 @@ export async function planServices(
   });
   planOtherUsers(draft, staying);
   for (const service of pruned) remove(service, Action.REMOVE, []);
+  draft.warnings.push(...pruned.flatMap(({ spec }) => removalWarnings(spec)));
 }
 
 /** Call this after all steps are simulated, because a warning can involve several services of the stack. */

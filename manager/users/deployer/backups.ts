@@ -20,13 +20,19 @@ import { NOT_ON_MANAGERS } from "./limits.ts";
 import { StackNames, withServiceName } from "./names.ts";
 import type { ServiceScope } from "./rules.ts";
 
-type OwnMethod = "cancelVolumeRestore" | "listBackups" | "restoreVolume" | "startBackup" | "watchBackup";
+type OwnMethod =
+  | "cancelVolumeRestore"
+  | "dismissBackupAlerts"
+  | "listBackups"
+  | "restoreVolume"
+  | "startBackup"
+  | "watchBackup";
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
 export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<ClusterControl, OwnMethod> {
   const handlers = backupHandlers({ ...deps, backupAccess: accessOf(user) });
-  const { cancelVolumeRestore, listBackups, restoreVolume, startBackup, watchBackup } = handlers;
-  return { cancelVolumeRestore, listBackups, restoreVolume, startBackup, watchBackup };
+  const { cancelVolumeRestore, dismissBackupAlerts, listBackups, restoreVolume, startBackup, watchBackup } = handlers;
+  return { cancelVolumeRestore, dismissBackupAlerts, listBackups, restoreVolume, startBackup, watchBackup };
 }
 
 /** A deployer can keep any schedule that an admin set. */

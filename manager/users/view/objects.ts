@@ -103,6 +103,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "missing",
     "origin",
     "restoredFrom",
+    "createdAtMs",
   ],
   {
     meta,

@@ -6,6 +6,7 @@ import {
   type NormalizedScheduleState,
   backupSchedulesOf,
   effectiveRetention,
+  timesKey,
 } from "../../../proto/model/volume/backup-schedule.ts";
 import { isPerSlot, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -46,8 +47,4 @@ function schedulesOf(tx: ReadTx, service: NormalizedService): readonly OwnedSche
 function owned(schedule: BackupSchedule, owner: Pick<OwnedSchedule, "service" | "stack">): OwnedSchedule {
   const id = (owner.service === "" ? "a" : "s") + shortHash(`${owner.service} ${timesKey(schedule)}`);
   return { ...owner, id, schedule: { ...schedule, keep: effectiveRetention(schedule.keep) } };
-}
-
-export function timesKey({ cron, timeZone }: BackupSchedule): string {
-  return [...cron.trim().split(/\s+/), timeZone || "UTC"].join(" ");
 }

@@ -5,7 +5,7 @@ import type { BackupDestination, BackupState } from "../../gen/backups.ts";
 import type { VolumeJob } from "../../gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
-import { backupErrorOf, backupHealthOf } from "../volume/backup-health.ts";
+import { backupErrorOf, backupHealthOf, backupSubject, shortBackupId } from "../volume/backup-health.ts";
 import { checkErrorOf } from "../volume/damage.ts";
 import { CANCELLED_ERROR, hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
@@ -39,6 +39,24 @@ export function backupOverdue(state: BackupState | undefined, now: UnixMs): Find
   if (state === undefined || health === "ok") return "well";
   if (health === "failed") return "undecided";
   return { objectName: backupName(state), reason: `it was due at ${new Date(state.dueAtMs).toISOString()}` };
+}
+
+export function backupSeriesLeft(state: BackupState | undefined): Finding {
+  if (state?.earlier === undefined) return "well";
+  const { earlier, origin, volume } = state;
+  const id = shortBackupId(earlier.snapshotId);
+  const reason = `volume ${volume} started empty or on other data. Its earlier backups are kept: restore one, such as ${id}, or ${dismissal(state)}`;
+  return { objectName: backupName(state), occurrence: origin, reason };
+}
+
+export function backupScheduleEnded(state: BackupState | undefined): Finding {
+  if (state?.isNeglected !== true) return "well";
+  const reason = `a backup schedule of ${backupSubject(state)} ended, but it is still in use: add one, or ${dismissal(state)}`;
+  return { objectName: backupName(state), occurrence: String(state.endedAtMs), reason };
+}
+
+function dismissal({ volume }: BackupState): string {
+  return `run "tsswarm volume backup ${volume || "--cluster-state"} --dismiss-alerts"`;
 }
 
 function backupName({ destinationName, volume }: BackupState): string {

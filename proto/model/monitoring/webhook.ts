@@ -16,6 +16,8 @@ export const ALERT_EVENTS = [
   "no-quorum",
   "certificate",
   "backup-damaged",
+  "backup-series",
+  "backup-unscheduled",
   "backup-failed",
   "backup-overdue",
   "replica",

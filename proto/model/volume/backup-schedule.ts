@@ -29,6 +29,11 @@ export function schedulesIn({ schedules }: Pick<BackupState, "schedules">): read
 
 export type BackupTimes = Pick<BackupSchedule, "cron" | "timeZone">;
 
+/** A schedule stays the same one, with the same backups, for as long as this does. */
+export function timesKey({ cron, timeZone }: BackupTimes): string {
+  return [...cron.trim().split(/\s+/), timeZone || "UTC"].join(" ");
+}
+
 /** The first run after `after`. Throws InvalidArgument. */
 export function nextBackupAtMs({ cron, timeZone = "" }: BackupTimes, after: UnixMs): UnixMs {
   const next = nextRun(parseCron(cron), { offset: zoneOffset(timeZone), after });

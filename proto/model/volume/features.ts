@@ -39,7 +39,7 @@ const BACKUP_SERIES: Feature = {
   fields: [
     ...["BackupState.schedules", "BackupState.run?", "BackupState.origin", "BackupState.earlier?"],
     ...["BackupState.needsListing", "BackupState.legacyScheduleIds", "BackupState.endedAtMs"],
-    ...["BackupState.isNeglected", "Volume.origin?", "Volume.restoredFrom?"],
+    ...["BackupState.isNeglected", "Volume.origin?", "Volume.restoredFrom?", "Volume.createdAtMs?"],
   ],
   otherwise: "store",
 };

@@ -2,7 +2,9 @@
 
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";
 import { BackupState } from "../../../../proto/gen/backups.ts";
+import { features } from "../../../../proto/model/features.ts";
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import {
   KEEP_RULES,
@@ -11,7 +13,9 @@ import {
   printRetention,
   retentionOf,
 } from "../../../../proto/model/volume/backup-schedule.ts";
+import { BACKUPS } from "../../../../proto/model/volume/features.ts";
 import { type Context, print } from "../../context.ts";
+import { checkDaemonSupports } from "../../daemon-feature.ts";
 import { capitalize } from "../../format/capitalize.ts";
 import { nodeRef } from "../../node/ref.ts";
 import { warnAll } from "../cluster.ts";
@@ -24,6 +28,8 @@ export interface BackupOptions extends Readonly<Partial<Record<KeepFlag, number>
   readonly to?: string;
   readonly node?: string;
   readonly schedule?: string;
+  readonly scheduleTimeZone?: string;
+  readonly dismissAlerts?: boolean;
   readonly detach?: boolean;
   readonly quiet?: boolean;
 }
@@ -34,17 +40,22 @@ const TURNS_MAX = 10;
 export async function backUp(context: Context, name: string | undefined, options: BackupOptions): Promise<void> {
   const volume = subjectOf(name, options);
   if (volume === undefined) throw invalid("specify a volume, or --cluster-state");
-  const { schedule } = options;
+  const { schedule, scheduleTimeZone: timeZone } = options;
   const countOf = (rule: KeepRule): number => options[`keep${capitalize(rule)}` as KeepFlag] ?? 0;
   const given = KEEP_RULES.find((rule) => countOf(rule) > 0);
   if (given !== undefined && (schedule === undefined || schedule === "none"))
     throw invalid(`--keep-${given} needs a --schedule`);
+  if (timeZone !== undefined && (schedule ?? "none") === "none")
+    throw invalid("--schedule-time-zone needs a --schedule");
+  if (options.dismissAlerts === true) return dismissAlerts(context, { volume, destination: options.to ?? "" });
   if (schedule === undefined) return backUpNow(context, volume, options);
   const cron = schedule === "none" ? "" : schedule;
   // An empty value would remove the schedule.
-  if (schedule !== "none") nextBackupAtMs({ cron }, 0);
+  if (schedule !== "none") nextBackupAtMs({ cron, timeZone }, 0);
   const keep = retentionOf(countOf);
-  const request = { volume, cron, keep, destination: options.to ?? "" };
+  const request = { volume, cron, timeZone, keep, destination: options.to ?? "" };
+  for (const feature of features.in("backupDestination", { schedules: [request] }))
+    if (feature.level > BACKUPS.level) await checkDaemonSupports(context, feature);
   const control = await context.control();
   const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
   const what = `backups of ${backupSubject(request)} to ${destination}`;
@@ -52,6 +63,11 @@ export async function backUp(context: Context, name: string | undefined, options
   if (cron === "") print(context, `Removed the schedule for ${what}. Existing backups are kept.`);
   else print(context, `Scheduled ${what}, keeping ${printRetention(keep)}. The next one starts at ${first}.`);
   warnAll(context, warnings);
+}
+
+async function dismissAlerts(context: Context, request: DismissBackupAlertsRequest): Promise<void> {
+  await (await context.control()).dismissBackupAlerts(request, { signal: context.signal });
+  print(context, `Dismissed the backup alerts of ${backupSubject(request)}. Existing backups are kept.`);
 }
 
 async function backUpNow(context: Context, volume: string, options: BackupOptions): Promise<void> {

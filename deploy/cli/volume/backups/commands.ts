@@ -19,7 +19,15 @@ export function addBackupCommands(command: Command, context: Context): void {
     .option("--cluster-state", "Back up the cluster's state instead of a volume")
     .option("--to <string>", "Backup destination (default: the only one)")
     .addOption(new Option("--node <string>", "Node whose copy to back up (default: the home)").conflicts("schedule"))
-    .option("--schedule <string>", "Back up on this cron schedule, in UTC, instead of now; 'none' removes the schedule")
+    .option("--schedule <string>", "Back up on this cron schedule instead of now; 'none' removes the schedule")
+    .option("--schedule-time-zone <string>", "IANA time zone of the schedule and its retention (default UTC)")
+    .addOption(
+      new Option("--dismiss-alerts", "Accept a new series or an ended schedule, instead of backing up").conflicts([
+        "schedule",
+        "node",
+        "detach",
+      ]),
+    )
     .addOption(new Option("-d, --detach", "Exit without waiting for the backup").conflicts("schedule"))
     .option("-q, --quiet", "Only display the backup's ID")
     .action((name: string | undefined, options: BackupOptions) => backUp(context, name, options));

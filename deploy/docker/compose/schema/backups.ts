@@ -1,5 +1,6 @@
 // The `x-tsswarm` key of a top-level volume, which holds its backup schedules.
 
+import { zoneOffset } from "../../../../proto/model/service/cron-next.ts";
 import { nextBackupAtMs } from "../../../../proto/model/volume/backup-schedule.ts";
 import { withErrorContext } from "../location.ts";
 import type { VolumeBackup, VolumeExtension } from "../types.ts";
@@ -7,13 +8,21 @@ import { type Field, type Reader, fieldError, fields, oneOrList, orNull, pathOf 
 import { count, text } from "./values.ts";
 
 const keep = fields({ last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count });
-const longForm = fields({ destination: text, schedule, keep });
+const longForm = fields({ destination: text, schedule, schedule_time_zone: timeZone, keep });
 
 function schedule(field: Field): string {
-  const cron = text(field);
-  const hasVariable = !field.reading.interpolates && cron.includes("$");
-  if (!hasVariable) withErrorContext(field.node.at, pathOf(field), () => nextBackupAtMs({ cron }, 0));
-  return cron;
+  return checkedText(field, (cron) => nextBackupAtMs({ cron }, 0));
+}
+
+function timeZone(field: Field): string {
+  return checkedText(field, zoneOffset);
+}
+
+function checkedText(field: Field, check: (value: string) => unknown): string {
+  const value = text(field);
+  const hasVariable = !field.reading.interpolates && value.includes("$");
+  if (!hasVariable) withErrorContext(field.node.at, pathOf(field), () => check(value));
+  return value;
 }
 
 function backup(field: Field): VolumeBackup {

@@ -28,10 +28,11 @@ function schedulesOf(specs: readonly ServiceSpec[], scope: StackScope): readonly
     const reasons = specs.filter((spec) => mounts(spec, volume)).map((spec) => reasonOf(spec, volume));
     if (reasons.length === 0) scope.notes.add(at, `volume ${key} is not backed up: no service mounts it`);
     else if (!reasons.includes(undefined)) throw errorAt(at, `volume ${key} cannot be backed up: ${reasons[0]}`);
-    return written.map(({ destination = "", keep = {}, schedule = "" }) => ({
+    return written.map(({ destination = "", keep = {}, schedule = "", schedule_time_zone: timeZone }) => ({
       volume,
       destination,
       cron: schedule,
+      timeZone: timeZone || undefined,
       keep: effectiveRetention(createMessage(BackupRetention, keep)),
     }));
   });

@@ -112,6 +112,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listBackupDestinations: {},
   removeBackupDestination: { ref: "other" },
   setBackupSchedule: { volume: "data", destination: "", cron: "@daily", keep: undefined },
+  dismissBackupAlerts: { volume: "data" },
   startBackup: { volume: "", destination: "", nodeRef: "" },
   listBackupStates: { destination: "" },
   listBackups: { destination: "" },

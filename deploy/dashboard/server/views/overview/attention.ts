@@ -12,6 +12,8 @@ import {
   backupFailed,
   backupOverdue,
   replicaTrouble,
+  backupScheduleEnded,
+  backupSeriesLeft,
 } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
@@ -34,6 +36,8 @@ const TONES = {
   "Update failed": "error",
   "Job failed": "error",
   "Backup failed": "error",
+  "New backup series": "warning",
+  "Backup schedule ended": "warning",
   "Backup overdue": "warning",
   "Replica outdated or missing": "warning",
   "Disk nearly full": "warning",
@@ -158,6 +162,8 @@ function* volumeProblems({ backupStates, services, volumeJobs, volumes }: Snapsh
   const problem = (label: Problem["label"], found: Finding): readonly Problem[] =>
     typeof found === "object" ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes"] }] : [];
   for (const state of backupStates.values()) {
+    yield* problem("New backup series", backupSeriesLeft(state));
+    yield* problem("Backup schedule ended", backupScheduleEnded(state));
     yield* problem("Backup failed", backupFailed(state, nowMs));
     yield* problem("Backup overdue", backupOverdue(state, nowMs));
   }

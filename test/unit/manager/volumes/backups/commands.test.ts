@@ -189,7 +189,7 @@ test("a deployer's stack schedules backups of its own volume, but not of one tha
   );
   bench.finish();
   const { warnings } = await bench.submit(shop(`${web("volumes: [data:/data]")}volumes: {data: {}}`).spec);
-  assert.match(warnings.join(), /no longer schedules backups of volume shop_data to disk/);
+  assert.match(warnings.join(), /schedule "@daily" of volume shop_data to disk ends/);
 });
 
 test("a deployer's restore does not take the home from a node that may still have the data", async (t) => {
@@ -222,7 +222,7 @@ test("an update that ends the backups of a volume says so", async (t) => {
     return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings;
   };
   assert.deepEqual(await warningsOf("data"), []);
-  assert.match((await warningsOf("data2")).join(), /no longer schedules backups of volume data to disk/);
+  assert.match((await warningsOf("data2")).join(), /schedule "@daily" of volume data to disk ends/);
 });
 
 test("an update after which a schedule cannot work says so", async (t) => {
