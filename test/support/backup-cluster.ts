@@ -10,9 +10,11 @@ import { deployerControl } from "../../manager/users/deployer/control.ts";
 import { printSeriesTag, repositoryForRun } from "../../manager/volumes/backups/series.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { BackupRepository, type RepositoryDamage } from "../../proto/gen/backup-specs.ts";
+import { VersionResponse } from "../../proto/gen/local.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
+import { VERSION } from "../../proto/model/levels.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
 import { withMarks } from "../../proto/model/volume/damage.ts";
 import { isFinished } from "../../proto/model/volume/jobs.ts";
@@ -100,6 +102,7 @@ export class BackupCluster extends EpochCluster {
     const ended: CommandOutcome[] = [];
     const running = runCommand(["volume", ...line.split(" ")], {
       control,
+      local: { version: () => Promise.resolve(VersionResponse.create({ version: VERSION })) },
       stdin: Readable.from([Buffer.from("hush\n")]),
       now: () => this.nowMs,
     });

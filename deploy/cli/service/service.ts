@@ -7,7 +7,7 @@ import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { effectiveSettingsJson, serviceJson } from "../../docker/json/objects.ts";
 import { mergeJson } from "../../docker/json/swarm/json-paths.ts";
-import { type Context, print, warn, warn } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { nodeRef } from "../node/ref.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";

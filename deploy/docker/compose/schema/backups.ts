@@ -4,8 +4,8 @@ import { zoneOffset } from "../../../../proto/model/service/cron-next.ts";
 import { nextBackupAtMs } from "../../../../proto/model/volume/backup-schedule.ts";
 import { withErrorContext } from "../location.ts";
 import type { VolumeBackup, VolumeExtension } from "../types.ts";
-import { type Field, type Reader, fieldError, fields, oneOrList, orNull, pathOf } from "./field.ts";
-import { count, text } from "./values.ts";
+import { type Field, type Reader, fieldError, fields, member, oneOrList, orNull, pathOf } from "./field.ts";
+import { anything, count, text } from "./values.ts";
 
 const keep = fields({ last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count });
 const longForm = fields({ destination: text, schedule, schedule_time_zone: timeZone, keep });
@@ -33,3 +33,10 @@ function backup(field: Field): VolumeBackup {
 }
 
 export const volumeExtension: Reader<VolumeExtension> = fields({ backup: orNull(oneOrList(backup)) });
+
+/** Any other `x-` key is valid and ignored, so a misspelled one would silently schedule nothing. */
+export function otherVolumeExtension(field: Field): unknown {
+  if (member(field, "backup") !== undefined)
+    field.reading.warnings.add(field.node.at, `${pathOf(field)} schedules no backups: did you mean x-tsswarm?`);
+  return anything(field);
+}

@@ -4,7 +4,7 @@
 import { mapNamed } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
 import type { FileObject, Network, Resource, Volume } from "../types.ts";
-import { volumeExtension } from "./backups.ts";
+import { otherVolumeExtension, volumeExtension } from "./backups.ts";
 import {
   type Field,
   type Reader,
@@ -99,7 +99,7 @@ const VOLUME = {
   "x-cluster-spec": fields(CLUSTER_VOLUME, ignoredKey),
   "x-tsswarm": orNull(volumeExtension),
 };
-const anyVolume = networkOrVolume(fields(VOLUME, extensions));
+const anyVolume = networkOrVolume(fields(VOLUME, extension(otherVolumeExtension)));
 
 export function volume(field: Field): Volume {
   const found = anyVolume(field);

@@ -27,6 +27,16 @@ test("the services that write to a volume get its schedules, also after stack co
   assert.deepEqual(specOf(text, "shop_reader").backups, { schedules: [] });
 });
 
+test("a schedule takes a time zone, and one under a misspelled key is reported", () => {
+  const text = file("{destination: d, schedule: '@daily', schedule_time_zone: Asia/Tokyo}");
+  assert.deepEqual(schedules(printProject(projectOf(text))), ['shop_data to d at "@daily" (Asia/Tokyo), keeping all']);
+  assert.throws(() => shop(text.replace("Asia/Tokyo", "Mars")), /compose\.yml:7.*invalid time zone/);
+  assert.match(
+    projectOf(text.replace("x-tsswarm", "x-tswarm")).reading.warnings.lines().join(),
+    /x-tswarm schedules no backups/,
+  );
+});
+
 test("a plan shows a schedule as one line", () => {
   assert.deepEqual(specDifferences(specOf(file("[]")), specOf(file(NIGHTLY))), [`+ backups: ${PRINTED}`]);
 });

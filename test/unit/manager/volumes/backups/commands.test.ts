@@ -9,7 +9,8 @@ import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL, clientOf } from "../../../../support/network-control.ts";
+import { runCommand } from "../../../../support/run-command.ts";
 import { local, specOf } from "../../../../support/volume-cluster.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, service } from "../../users/deployer/support/bench.ts";
@@ -188,8 +189,15 @@ test("a deployer's stack schedules backups of its own volume, but not of one tha
     ["shop"],
   );
   bench.finish();
+  const plan = await bench.submit(shop("services: {other: {image: nginx}}").spec, { prune: true, dryRun: true });
+  assert.match(plan.warnings.join(), /service shop_web: the backup schedule .* ends/);
   const { warnings } = await bench.submit(shop(`${web("volumes: [data:/data]")}volumes: {data: {}}`).spec);
   assert.match(warnings.join(), /schedule "@daily" of volume shop_data to disk ends/);
+  bench.finish();
+  await bench.submit(shop(file).spec);
+  bench.finish();
+  const { err } = await runCommand(["stack", "rm", "--detach", "shop"], { control: clientOf(bench.control) });
+  assert.match(err, /schedule "@daily" of volume shop_data to disk ends/);
 });
 
 test("a deployer's restore does not take the home from a node that may still have the data", async (t) => {
