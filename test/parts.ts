@@ -4,6 +4,7 @@
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { HAPROXY_VARIABLE } from "../deploy/config-file.ts";
+import { levelOfVersion } from "../proto/model/levels.ts";
 import { BUNDLED_HAPROXY } from "./http/support/programs.ts";
 import { UPGRADE_FROM, releasesNamed } from "./releases/releases.ts";
 import { cachePath } from "./support/setup-cache.ts";
@@ -66,12 +67,15 @@ const UNIT_HALVES: readonly Variant[] = [
   { suffix: "-other", env: {}, has: (file) => !isManagerTest(file) },
 ];
 
-/** Files in a `from-VERSION` directory upgrade only from that release. The others upgrade from every release. */
+/** Files in `from-VERSION` upgrade from that release, those in `before-VERSION` from earlier ones, and others from all. */
 function upgradeVariants(): readonly Variant[] {
-  return releasesNamed().map(({ version }) => ({
+  return releasesNamed().map(({ level, version }) => ({
     suffix: `-from-${version}`,
     env: { [UPGRADE_FROM]: version },
-    has: (file) => !file.includes("/from-") || file.includes(`/from-${version}/`),
+    has: (file) => {
+      const [, relation, named = ""] = /\/(from|before)-([\d.]+)\//.exec(file) ?? [];
+      return relation === undefined || (relation === "from" ? named === version : level < levelOfVersion(named));
+    },
   }));
 }
 

@@ -1,7 +1,7 @@
 // Opens the fixtures of earlier releases. Each is a copy of a state directory that the release wrote.
 
 import { readFileSync, readdirSync } from "node:fs";
-import { cp, mkdtemp, rm } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
@@ -20,6 +20,12 @@ export async function stateOf(t: TestContext, release: string): Promise<string> 
   t.after(() => rm(folder, { recursive: true, force: true }));
   await cp(join(HERE, release, "state"), folder, { recursive: true });
   return folder;
+}
+
+/** Copies the release's backup repository to `path`. Git does not store its empty directories. */
+export async function copyRepository(release: string, path: string): Promise<void> {
+  await cp(join(HERE, release, "repository"), path, { recursive: true });
+  await mkdir(join(path, "locks"), { recursive: true });
 }
 
 export function backupOf(release: string, kind: "cluster" | "sealed" = "cluster"): Buffer {

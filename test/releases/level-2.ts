@@ -6,16 +6,13 @@ import { readLab } from "../../deploy/lab/lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { startLabRegistry } from "../cluster/support/lab-registry.ts";
 import { BUSYBOX, type FixtureLab, LAB } from "./fixture-lab.ts";
-import { PASSPHRASE } from "./fixture.ts";
 
-export async function useLevel2(lab: FixtureLab, target: string): Promise<void> {
+export async function useLevel2(lab: FixtureLab): Promise<void> {
   await createDatabase(lab);
   await deployStack(lab);
   await runContainers(lab);
   await logIn(lab);
   await lab.onM1("swarm", "update", "--webhook", "http://10.77.0.1:9/alerts", "--webhook-events", "disk");
-  const seal = ["--passphrase-file", await file(lab, "passphrase", PASSPHRASE)];
-  await lab.onM1("system", "backup", "--output", join(target, "sealed.backup"), ...seal);
 }
 
 /** One replica with a named volume, a secret and a config. It runs on m1 without a constraint. */

@@ -11,13 +11,15 @@ import { eventually } from "../cluster/support/timeouts.ts";
 import { ROOT } from "../support/source-tree.ts";
 import { buildRelease } from "./build.ts";
 import { LAB, fixtureLab } from "./fixture-lab.ts";
+import { PASSPHRASE } from "./fixture.ts";
 import { useLevel1 } from "./level-1.ts";
 import { useLevel2 } from "./level-2.ts";
+import { useLevel3 } from "./level-3.ts";
 import { RELEASES } from "./releases.ts";
 
 const STATE = `/var/lib/tsswarm-lab/${LAB}/m1`;
-/** Files that are specific to the host, in the kernel's format, or too large (the stats are a sparse 64 MiB file). */
-const LEFT_OUT = /\/(tsswarmd\.lock|spare-\d+\.tmp|\.?tmp|figures-1|rootfs|upper|work)$/;
+/** Files that are specific to the host, caches, in the kernel's format, or too large (the stats are a sparse 64 MiB file). */
+const LEFT_OUT = /\/(tsswarmd\.lock|spare-\d+\.tmp|\.?tmp|figures-1|restic|rootfs|upper|work)$/;
 
 const [commit = ""] = process.argv.slice(2);
 const release = RELEASES.find((each) => each.commit === commit);
@@ -47,7 +49,12 @@ try {
   await lab.tsswarm("lab", "up", "--name", LAB, "--managers", "1", "--workers", "1");
   await mkdir(target);
   await useLevel1(lab);
-  if (release.level >= 2) await useLevel2(lab, target);
+  const passphrase = join(scratch, "passphrase");
+  await writeFile(passphrase, PASSPHRASE);
+  if (release.level >= 2) await useLevel2(lab);
+  if (release.level >= 3) await useLevel3(lab, target);
+  if (release.level >= 2)
+    await lab.onM1("system", "backup", "--output", join(target, "sealed.backup"), "--passphrase-file", passphrase);
   await lab.onM1("system", "backup", "--output", join(target, "cluster.backup"));
   await stopManager();
   await cp(`${STATE}/state`, join(target, "state"), { recursive: true, filter: (path) => !LEFT_OUT.test(path) });

@@ -84,7 +84,9 @@ for (const { commit: release, level } of RELEASES) {
     );
     const health = await readHealth(folder);
     assert.deepEqual([health?.check.args, health?.check.intervalMs], [["/bin/sh", "-c", "true"], 1_000]);
-    assert.equal(await logOf(`${folder}/output.log`), "a line of the log");
+    const id = containerIdOf(web.id);
+    const log = level < 3 ? `${folder}/output.log` : `${state}/logs/${id}/${id}-json.log`;
+    assert.equal(await logOf(log), "a line of the log");
     assert.equal(readExitFile(`${folder}/exit.json`), undefined);
     assert.equal(readExitFile(`${state}/containers/${containerIdOf(once.id)}/exit.json`)?.code, 3);
     const tasks = await new Journal({ dir: `${state}/agent/journal`, logger }).load();
@@ -106,11 +108,12 @@ for (const { commit: release, level } of RELEASES) {
     const { web } = await tasksIn(state);
     const dir = `${state}/network`;
     const { reserved, subnet, subnetV6 } = await new ReservationFile({ dir, logger }).read();
-    assert.deepEqual([subnet, subnetV6], ["172.30.0.0/16", "fd00:254:1::/64"]);
+    const [bridge, address] = level < 3 ? ["172.30.0.0/16", "172.30.0.2"] : ["10.57.240.0/20", "10.57.240.2"];
+    assert.deepEqual([subnet, subnetV6], [bridge, "fd00:254:1::/64"]);
     const own = reserved.get(containerIdOf(web.id));
     assert.deepEqual(
       [reserved.size, own?.address, own?.ports[0]?.publishedPort],
-      [services.length - 1, "172.30.0.2", 8081],
+      [services.length - 1, address, 8081],
     );
     const message = await new TableFile({ dir, runDir: dir, clock, logger }).read();
     assert.ok(message !== undefined);

@@ -79,6 +79,18 @@ async function checkLevel2(group: ManagerGroup, { hasSecrets }: { readonly hasSe
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: "10.77.0.1:5000", username: "ann" } }]);
 }
 
+/** Checks the objects that 0.3.0 began to store. */
+async function checkLevel3(group: ManagerGroup): Promise<void> {
+  const { control, history } = group.leader();
+  const view = await group.settle(history.stateAt(Infinity, never));
+  assert.partialDeepStrictEqual(view.volumes.byName("tables"), [{ hostname: "m1", homeOf: ["db"] }]);
+  assert.partialDeepStrictEqual(await group.settle(control.listUsers({}, LOCAL)), { users: [{ spec: { name: "ci" } }] });
+  const { destinations } = await group.settle(control.listBackupDestinations({}, LOCAL));
+  assert.partialDeepStrictEqual(destinations, [{ destination: { name: "store" }, scheduled: 2 }]);
+  const { states } = await group.settle(control.listBackupStates({ volume: "tables", destination: "" }, LOCAL));
+  assert.partialDeepStrictEqual(states, [{ crons: ["@yearly"], keep: { last: 2, daily: 7 }, runs: 2 }]);
+}
+
 /** The service `web` as it was created, before its label was added. */
 async function checkHistory(group: ManagerGroup): Promise<void> {
   const { control, history } = group.leader();
@@ -128,6 +140,7 @@ for (const { commit: release, level } of RELEASES) {
       await checkLevel2(group, { hasSecrets: true });
       await checkHistory(group);
     }
+    if (level >= 3) await checkLevel3(group);
     await group.close();
   });
 
@@ -143,6 +156,7 @@ for (const { commit: release, level } of RELEASES) {
       const group = await restore(backupOf(release, "sealed"), PASSPHRASE);
       await checkContents(group, level);
       await checkLevel2(group, { hasSecrets: true });
+      if (level >= 3) await checkLevel3(group);
       await group.close();
     });
 

@@ -37,7 +37,8 @@ for (const { commit: release, level } of RELEASES) {
     assert.deepEqual([containers, labels], [1, { kind: "kept" }]);
     assert.equal(readFileSync(join(mountpoint, "count"), "utf8"), "1\n");
     // Two are the image's anonymous volumes, which are removed with their containers.
-    assert.equal(volumes.list().length, level === 1 ? 3 : 4);
+    assert.equal(volumes.list().length, [3, 4, 5][level - 1]);
+    if (level >= 3) assert.equal(readFileSync(join(volumes.get("restored").mountpoint, "table"), "utf8"), "a row\n");
     if (level >= 2) assert.equal(readFileSync(join(volumes.get("tables").mountpoint, "table"), "utf8"), "a row\n");
   });
 }

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { nodeOf } from "../../../deploy/lab/lab.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { VERSION, levelOfVersion } from "../../../proto/model/levels.ts";
 import { type Release, buildRelease } from "../../releases/build.ts";
 import { type EarlierRelease, releasesNamed } from "../../releases/releases.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
@@ -23,6 +24,8 @@ export interface MixedLabOptions {
   readonly name: string;
   /** A version or commit. Defaults to TSSWARM_UPGRADE_FROM, or else the newest release. */
   readonly release?: string;
+  /** Considers only releases before this version. */
+  readonly before?: string;
   readonly managers: number;
   readonly workers: number;
 }
@@ -52,9 +55,9 @@ export class MixedLab {
 
   /** Creates the lab with the earlier release's CLI. `name` has at most 6 letters. */
   static async open(options: MixedLabOptions): Promise<MixedLab> {
-    const { managers, name, workers } = options;
-    const from = releasesNamed(options.release).at(-1);
-    assert.ok(from !== undefined);
+    const { before = VERSION, managers, name, workers } = options;
+    const from = releasesNamed(options.release).findLast(({ level }) => level < levelOfVersion(before));
+    assert.ok(from !== undefined, `this test needs a release before ${before}`);
     const release = await buildRelease(from.commit);
     const up = async (lab: { readonly name: string }): Promise<void> => {
       const size = ["--managers", `${managers}`, "--workers", `${workers}`, "--dispatcher-heartbeat", HEARTBEAT];
