@@ -67,6 +67,31 @@ export class LocalCopies implements VolumeCopies {
     }
   }
 
+  async whileIdle<T>(
+    name: string,
+    read: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T | undefined> {
+    if (this.#users.needsMounted(name)) return undefined;
+    const needed = new AbortController();
+    const settled = Promise.withResolvers<void>();
+    const unsubscribe = this.#users.subscribe(() => {
+      if (!this.#users.needsMounted(name)) return;
+      needed.abort();
+      // A container registers before it waits for the lock, so this is ahead of it.
+      void this.#catalog.withLock(name, () => settled.promise, new AbortController().signal);
+    });
+    try {
+      return await read(AbortSignal.any([signal, needed.signal]));
+    } catch (error) {
+      if (signal.aborted || !needed.signal.aborted) throw error;
+      return undefined;
+    } finally {
+      unsubscribe();
+      settled.resolve();
+    }
+  }
+
   /** `verb` is such as "remove". */
   checkUnpinned({ name, verb }: { readonly name: string; readonly verb: string }): void {
     const pin = this.#pins.values().find((each) => each.name === name);

@@ -109,6 +109,15 @@ export interface VolumeCopies {
     use: (volume: StoredVolume) => Promise<T>,
     signal: AbortSignal,
   ) => Promise<T>;
+  /**
+   * Calls `read` if no container uses the volume. One that arrives aborts `read`, and starts once it has settled.
+   * Returns undefined if a container was in the way.
+   */
+  readonly whileIdle: <T>(
+    name: string,
+    read: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ) => Promise<T | undefined>;
   /** Durably forbids mounting. Fails on another epoch, or while a container is running on it or about to start. */
   readonly seal: (name: string, epoch: number, signal: AbortSignal) => Promise<StoredVolume>;
   /** Throws FailedPrecondition if a staged copy could not replace what is here. An empty `lineage` matches no copy. */

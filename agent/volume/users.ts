@@ -28,6 +28,8 @@ export class VolumeUsers {
    */
   readonly #leaving = new Set<string>();
 
+  readonly #listeners = new Set<() => void>();
+
   constructor(dir: string) {
     this.#dir = dir;
   }
@@ -48,6 +50,7 @@ export class VolumeUsers {
   async put(user: VolumeUser): Promise<void> {
     this.#users.set(user.containerId, user);
     this.#leaving.delete(user.containerId);
+    for (const listener of this.#listeners) listener();
     if (this.#kept.has(user.containerId)) return;
     const path = join(this.#dir, user.containerId);
     try {
@@ -57,6 +60,12 @@ export class VolumeUsers {
       // A full disk must not prevent a removal. The next daemon detects by itself that the container has exited.
       if (!user.hasEnded || !isDiskFull(error)) throw error;
     }
+  }
+
+  /** Calls `listener` within each `put`, until the returned function is called. */
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Marks the container as needing no mounts until the next `put`. */

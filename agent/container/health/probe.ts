@@ -1,14 +1,13 @@
 // Runs one health check as an exec, kills it on timeout, and captures the start of its output.
 
-import type { Container, Session } from "../../../native/index.ts";
-import { abortable, withDeadline } from "../../../proto/base/abort.ts";
+import type { Container } from "../../../native/index.ts";
+import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDuration } from "../../../proto/base/units.ts";
+import { runCommand } from "../run-command.ts";
 import type { HealthCheck } from "./config.ts";
 import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./log.ts";
-
-const SIGKILL = 9;
 
 /** Rejects only if `signal` aborts, which also kills the command. */
 export async function runHealthCheck(
@@ -27,11 +26,9 @@ export async function runHealthCheck(
   };
   try {
     const what = "the health check";
-    const code = await withDeadline({ clock, ms: check.timeoutMs, what, parent: signal }, async (soon) => {
-      const plain = { env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
-      const session = await container.exec({ args: check.args, ...plain, ignoresChildren: true }, soon);
-      return run(session, output, soon);
-    });
+    const code = await withDeadline({ clock, ms: check.timeoutMs, what, parent: signal }, (soon) =>
+      runCommand(container, { args: check.args, onOutput: (chunk) => output.take(chunk) }, soon),
+    );
     return result(code, output.text);
   } catch (error) {
     signal.throwIfAborted();
@@ -39,35 +36,6 @@ export async function runHealthCheck(
     const late = `Health check exceeded timeout (${printDuration(check.timeoutMs)})`;
     return result(-1, output.text === "" ? late : `${late}: ${output.text}`);
   }
-}
-
-async function run(session: Session, output: Output, signal: AbortSignal): Promise<number> {
-  const streams = [session.stdout, session.stderr];
-  const drain = (): void => {
-    for (const stream of streams) {
-      for (let chunk = read(stream); chunk !== null; chunk = read(stream)) output.take(chunk);
-    }
-  };
-  for (const stream of streams) {
-    stream.on("readable", drain);
-    // `wait` reports a broken session.
-    stream.on("error", () => undefined);
-  }
-  const ended = session.wait();
-  try {
-    return await abortable(ended, signal);
-  } catch (error) {
-    session.kill(SIGKILL);
-    throw error;
-  } finally {
-    drain();
-    session.close();
-  }
-}
-
-function read(stream: NodeJS.ReadableStream): Buffer | null {
-  const chunk = stream.read() as Buffer | string | null;
-  return typeof chunk === "string" ? Buffer.from(chunk) : chunk;
 }
 
 /** Keeps the start of the output. The rest is read and discarded, so that the command never blocks on a write. */

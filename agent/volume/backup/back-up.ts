@@ -1,4 +1,4 @@
-// The backup job: gives restic a snapshot of a volume.
+// The backup job: gives restic a volume as it is at one instant.
 
 import { assert } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -10,20 +10,22 @@ import { checkStack } from "../request.ts";
 import { identify } from "../restic/keys.ts";
 import type { Restic } from "../restic/restic.ts";
 import { type Remote, createSnapshot } from "../restic/snapshots.ts";
+import { resticMinor } from "../restic/version.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies, WithSnapshot } from "../types.ts";
-import { countContents } from "./contents.ts";
+import { type Files, readInPlace } from "./in-place.ts";
+import { survey } from "./losses.ts";
 import { FILES_DIR, MANIFEST_FILE, type Manifest } from "./manifest.ts";
+import { type PreCommandDeps, runPreCommand } from "./pre-command.ts";
 
-export interface BackupDeps {
+export interface BackupDeps extends PreCommandDeps {
   readonly restic: Restic;
-  readonly copies: Pick<VolumeCopies, "find">;
+  readonly copies: Pick<VolumeCopies, "find" | "pinned" | "whileIdle">;
   /** For plain and sized volumes alike. */
   readonly withSnapshot: WithSnapshot;
   readonly hostname: () => string;
 }
 
-interface Source {
-  readonly dir: string;
+interface Source extends Files {
   readonly record: VolumeRecord;
   readonly node: string;
   readonly clusterId: string;
@@ -35,14 +37,16 @@ export function backupHandler(deps: BackupDeps): JobHandler {
       const remote = remoteOf(deps.restic, run);
       const { job, signal } = run;
       assert(job.work?.$case === "backup", "the backup handler gets only backup jobs");
-      const { clusterId, stack } = job.work.value;
+      const { clusterId, preCommand, stack } = job.work.value;
       const current = (): VolumeRecord => checked(deps.copies.find(job.volume).record, stack);
       current();
       // A destination that this node cannot use must not cost the containers a freeze.
       await identify(remote, signal);
-      const store = (dir: string): Promise<JobResult> =>
-        backUp(remote, { dir, record: current(), node: deps.hostname(), clusterId }, run);
-      return deps.withSnapshot(job.volume, store, signal);
+      if (preCommand !== undefined) await runPreCommand(deps, preCommand, signal);
+      const store = (files: Files): Promise<JobResult> =>
+        backUp(remote, { ...files, record: current(), node: deps.hostname(), clusterId }, run);
+      const inPlace = await readInPlace({ copies: deps.copies, name: job.volume }, store, signal);
+      return inPlace ?? deps.withSnapshot(job.volume, (dir) => store({ dir, signal }), signal);
     },
   };
 }
@@ -67,11 +71,16 @@ function checked(record: VolumeRecord, stack: string): VolumeRecord {
 
 async function backUp(
   remote: Remote,
-  { clusterId, dir, node, record }: Source,
-  { progress, signal }: JobRun,
+  { clusterId, dir, node, record, signal, verify }: Source,
+  { progress }: JobRun,
 ): Promise<JobResult> {
   const { labels, name, options } = record;
-  const { allocatedBytes, entries, sizeBytes } = await countContents(dir, signal);
+  const {
+    allocatedBytes,
+    entries,
+    sizeBytes,
+    warnings: losses,
+  } = await survey(dir, await resticMinor(remote, signal), signal);
   const manifest: Manifest = { name, labels, options, allocatedBytes };
   progress({ doneBytes: 0, totalBytes: sizeBytes });
   const snapshotId = await createSnapshot(
@@ -83,11 +92,12 @@ async function backUp(
       },
       mounts: [{ source: dir, target: `/${FILES_DIR}` }],
       files: { [MANIFEST_FILE]: JSON.stringify(manifest) },
+      verify,
       onWaiting: (error) => progress({ error }),
       onProgress: (doneBytes) => progress({ doneBytes: Math.min(doneBytes, sizeBytes) }),
     },
     signal,
   );
-  const warnings = entries === 0 ? [`volume ${name} is empty`] : [];
+  const warnings = entries === 0 ? [`volume ${name} is empty`] : losses;
   return { snapshotId, doneBytes: sizeBytes, totalBytes: sizeBytes, warnings };
 }

@@ -1,5 +1,6 @@
 // Counts what a directory holds. A backup records the counts, and a restore must arrive at the same ones.
 
+import type { BigIntStats } from "node:fs";
 import { lstat, opendir } from "node:fs/promises";
 
 export interface Contents {
@@ -11,13 +12,16 @@ export interface Contents {
   readonly allocatedBytes: number;
 }
 
+/** Sees each entry, sockets included. */
+export type Inspect = (path: Buffer, stat: BigIntStats) => Promise<void> | void;
+
 const BLOCK_BYTES = 512;
 
 /**
  * Nothing may change the directory meanwhile, and it must contain every name of its files. Names are handled as bytes,
  * because they need not be UTF-8.
  */
-export async function countContents(root: string, signal: AbortSignal): Promise<Contents> {
+export async function countContents(root: string, signal: AbortSignal, inspect?: Inspect): Promise<Contents> {
   let entries = 0;
   // Totals by number of links, so that memory does not grow with the number of files.
   const byLinks = new Map<bigint, { size: bigint; blocks: bigint }>();
@@ -26,6 +30,7 @@ export async function countContents(root: string, signal: AbortSignal): Promise<
       signal.throwIfAborted();
       const path = Buffer.concat([dir, Buffer.from(`/${name}`, "latin1")]);
       const stat = await lstat(path, { bigint: true });
+      await inspect?.(path, stat);
       if (stat.isSocket()) continue;
       entries += 1;
       if (stat.isDirectory()) await visit(path);

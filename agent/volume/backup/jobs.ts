@@ -24,7 +24,7 @@ export async function backupJobs(deps: BackupJobDeps): Promise<Readonly<Record<"
       ? (await volumes.sized()).withSnapshot(name, read, signal)
       : plain(name, read, signal);
   return {
-    backup: backupHandler({ restic, copies, withSnapshot, hostname }),
+    backup: backupHandler({ ...deps, restic, copies, withSnapshot, hostname }),
     restore: restoreHandler({ restic, copies, staging, sized: () => volumes.sized() }),
   };
 }

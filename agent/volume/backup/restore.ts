@@ -8,6 +8,7 @@ import { checkStack } from "../request.ts";
 import { despitePrune } from "../restic/pack-index.ts";
 import { LONG, type Restic, SHORT } from "../restic/restic.ts";
 import { type Remote, findBackup } from "../restic/snapshots.ts";
+import { resticMinor } from "../restic/version.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies } from "../types.ts";
 import { remoteOf } from "./back-up.ts";
 import { countContents } from "./contents.ts";
@@ -64,7 +65,7 @@ async function downloadOnce(
   if (backup.kind !== "volume")
     throw preconditionError(`backup ${id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`);
   const manifest = await readManifest(remote, backup, signal);
-  const sparse = await writesHoles(remote, signal);
+  const sparse = (await resticMinor(remote, signal)) >= SPARSE_SINCE_MINOR;
   const fillsHoles = !sparse && sizeBytes > manifest.allocatedBytes;
   const fill = async (dir: string): Promise<"done" | "full"> => {
     try {
@@ -99,12 +100,6 @@ async function readManifest(remote: Remote, { id }: StoredBackup, signal: AbortS
   const args = ["dump", "--quiet", id, `/${MANIFEST_FILE}`];
   await remote.restic.run(remote.repository, { args, onOutput, access: "read", limits: LONG }, signal);
   return parseManifest(Buffer.concat(chunks).toString());
-}
-
-async function writesHoles({ repository, restic }: Remote, signal: AbortSignal): Promise<boolean> {
-  const { stdout } = await restic.run(repository, { args: ["version"], access: "read", limits: SHORT }, signal);
-  const minor = /^restic 0\.(\d+)/.exec(stdout)?.[1];
-  return minor === undefined || Number(minor) >= SPARSE_SINCE_MINOR;
 }
 
 async function extract(

@@ -22,6 +22,8 @@ export type { Remote };
 export interface NewSnapshot extends Pick<Command, "files" | "mounts" | "onWaiting"> {
   readonly description: Description;
   readonly onProgress?: (doneBytes: number) => void;
+  /** Called once the files are read. If it rejects, the snapshot is discarded. */
+  readonly verify?: (() => Promise<void>) | undefined;
 }
 
 /** Stores the files and mounts under the names that restic sees, and returns the snapshot's full ID. */
@@ -47,6 +49,7 @@ export async function createSnapshot(remote: Remote, snapshot: NewSnapshot, sign
       const text = `restic could not read some files, so the backup was discarded; check this node's disk (${why})`;
       throw repositoryError(repository, { code: "Unavailable", text });
     }
+    await snapshot.verify?.();
     await checkAvoidsCorruption(remote, id, signal);
   } catch (error) {
     // Unlike forget, this works without an exclusive lock. It must run even if the job is being cancelled.

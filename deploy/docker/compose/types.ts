@@ -162,6 +162,9 @@ export type VolumeBackup = Mapping<{
   destination: string;
   schedule: string;
   schedule_time_zone: string;
+  pre_command: readonly string[];
+  pre_command_service: string;
+  pre_command_timeout: string;
   keep: Mapping<Record<"last" | "hourly" | "daily" | "weekly" | "monthly" | "yearly", number>>;
 }>;
 export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;

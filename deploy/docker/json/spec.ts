@@ -159,8 +159,13 @@ function autoscaleJson(policy: AutoscalePolicy): Json {
 }
 
 /** A tsswarm extension. */
-function backupJson({ cron, destination, keep, timeZone, volume }: BackupSchedule): Json {
-  const schedule = { Volume: volume, Destination: destination, Schedule: cron, ...compact({ TimeZone: timeZone }) };
+function backupJson({ cron, destination, keep, preCommand, timeZone, volume }: BackupSchedule): Json {
+  const schedule = {
+    Volume: volume,
+    Destination: destination,
+    Schedule: cron,
+    ...compact({ TimeZone: timeZone, PreCommand: preCommand?.args }),
+  };
   if (keep === undefined) return schedule;
   const { daily, hourly, last, monthly, weekly, yearly } = keep;
   const Keep = compact({ Last: last, Hourly: hourly, Daily: daily, Weekly: weekly, Monthly: monthly, Yearly: yearly });

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { StartBackupRequest, StartBackupResponse } from "../../../proto/gen/backup-control.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import { isRunning, newState, started } from "../../volumes/backups/runs.ts";
+import { isRunning, newState, started, withoutSchedules } from "../../volumes/backups/runs.ts";
 import { currentCopies, sourceOf } from "../../volumes/backups/source.ts";
 import { UNSCHEDULED_MAX } from "../../volumes/backups/states.ts";
 import { hostOf } from "../../volumes/copies.ts";
@@ -22,7 +22,8 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
     repositoriesOf(deps);
     repositoryOf(destination);
     const stored = tx.backupStates.byVolume(volume).find((state) => state.destinationName === destination.name);
-    if (stored !== undefined && isRunning(stored)) return { state: stored, started: false, warnings: [] };
+    if (stored !== undefined && isRunning(stored))
+      return { state: withoutSchedules(stored), started: false, warnings: [] };
     if (
       stored === undefined &&
       tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
@@ -39,6 +40,6 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
       source?.kind === "ready" && !currentCopies(tx, volume).includes(source.copy)
         ? [`the copy on ${hostOf(tx, source.copy)} is not the current one, but its backup becomes the newest`]
         : [];
-    return { state, started: true, warnings };
+    return { state: withoutSchedules(state), started: true, warnings };
   });
 }

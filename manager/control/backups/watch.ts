@@ -5,7 +5,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
-import { isRunning } from "../../volumes/backups/runs.ts";
+import { isRunning, withoutSchedules } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
 import { copyId } from "../../volumes/copies.ts";
 import { activationErrorOf } from "../../volumes/epochs/blocked.ts";
@@ -43,7 +43,7 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const copy = restore && view.volumes.get(copyId({ name: restore.volume, nodeId: restore.nodeId }));
   const installError = copy === undefined ? "" : activationErrorOf(view, copy);
   const waiting = job === undefined ? (state === undefined ? installError : waitingFor(deps, state)) : error;
-  return { state, restore, doneBytes, totalBytes, waiting };
+  return { state: state && withoutSchedules(state), restore, doneBytes, totalBytes, waiting };
 }
 
 function waitingFor({ repositoryActivity, store }: BackupDeps, state: BackupState): string {

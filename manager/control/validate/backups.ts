@@ -1,12 +1,14 @@
 // Validates backup destinations and schedules. Errors never show a location or a credential, which may hold a secret.
 
 import { cleanPath } from "../../../proto/base/path.ts";
-import type { BackupRepository, BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import type { BackupRepository, BackupSchedule, PreCommand } from "../../../proto/gen/backup-specs.ts";
 import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
 import { type Field, checkList, checkNumber, checkText, fieldError, invalidField } from "./fields.ts";
 
 const SCHEDULES_MAX = 32;
 const TEXT_MAX = 1_024;
+const COMMAND_CHARS_MAX = 2_048;
+const COMMAND_MS_MAX = 86_400_000;
 const PEM_MAX = 65_536;
 const NAME = /^[a-zA-Z0-9][\w.-]{0,62}$/;
 const BUCKET_URL = /^s3:https?:\/\/[\w.:[\]-]+\/[\w.-]+(\/[^\s?#]*)?$/;
@@ -22,6 +24,17 @@ export function checkBackupSchedule({ path, value }: Field<BackupSchedule>): voi
   nextBackupAtMs(value, 0);
   for (const rule of KEEP_RULES)
     checkNumber({ path: `${path}.keep.${rule}`, value: value.keep?.[rule] ?? 0 }, { min: 0, max: KEEP_MAX });
+  if (value.preCommand !== undefined) checkPreCommand({ path: `${path}.pre_command`, value: value.preCommand }, value);
+}
+
+function checkPreCommand({ path, value }: Field<PreCommand>, { volume }: BackupSchedule): void {
+  const { args, service, timeoutMs } = value;
+  if (volume === "") throw fieldError(path, "the cluster's state has no task to run a pre-backup command in");
+  if ((args[0] ?? "") === "") throw fieldError(path, "the pre-backup command is empty");
+  checkText({ path, value: args.join(" ") }, COMMAND_CHARS_MAX);
+  checkText({ path: `${path}_service`, value: service }, TEXT_MAX);
+  if (timeoutMs < 0 || timeoutMs > COMMAND_MS_MAX)
+    throw fieldError(path, "the pre-backup command's timeout must be between 0 and 24h");
 }
 
 export function checkDestinationName(name: string): void {

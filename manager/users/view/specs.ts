@@ -1,11 +1,11 @@
 // What viewers see of specifications.
 
 import { never } from "../../../proto/base/assert.ts";
-import type { BackupRetention, BackupSchedule, BackupSchedules } from "../../../proto/gen/backup-specs.ts";
+import type { BackupRetention, BackupSchedule, BackupSchedules, PreCommand } from "../../../proto/gen/backup-specs.ts";
 import type { RouteList } from "../../../proto/gen/route-specs.ts";
 import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
-import { type Mask, each, maskOf, omitted } from "./mask.ts";
+import { type Mask, each, hiddenList, maskOf, omitted } from "./mask.ts";
 import { acmeConfig, autoscalePolicy, routeConfig, routerConfig } from "./routes.ts";
 
 export const platform: Mask<Specs.Platform> = maskOf<Specs.Platform>()(["architecture", "os"], {});
@@ -39,6 +39,7 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
 export const backupSchedule: Mask<BackupSchedule> = maskOf<BackupSchedule>()(
   ["volume", "destination", "cron", "timeZone"],
   {
+    preCommand: maskOf<PreCommand>()(["service", "timeoutMs"], { args: hiddenList }),
     keep: maskOf<BackupRetention>()(["last", "hourly", "daily", "weekly", "monthly", "yearly"], {}),
   },
 );

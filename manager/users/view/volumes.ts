@@ -36,7 +36,10 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
   ["id", "volume", "nodeId", "peerNodeId", "ownerId"],
   {
     meta,
-    work: (work) => (work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work),
+    work: (work) => {
+      if (work.$case === "backup") return { ...work, value: { ...work.value, preCommand: undefined } };
+      return work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work;
+    },
     status: maskOf<Jobs.VolumeJobStatus>()(
       ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],
       {
@@ -94,6 +97,8 @@ export function listedBackupStates({
 }): Mask<ListBackupStatesResponse> {
   const isOwn = (name: string): boolean => ownsStack(user, liveServiceNamed(view, name)?.spec.labels[STACK_LABEL]);
   return maskOf<ListBackupStatesResponse>()([], {
-    states: each((state: BackupState) => (state.services.some(isOwn) ? state : backupState(state))),
+    states: each((state: BackupState) =>
+      state.services.some(isOwn) ? { ...state, schedules: backupState(state).schedules } : backupState(state),
+    ),
   });
 }

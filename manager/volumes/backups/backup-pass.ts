@@ -3,7 +3,6 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { BackupWork } from "../../../proto/gen/volume-jobs.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { backupErrorOf, nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
@@ -15,6 +14,7 @@ import { createJob, hasSucceeded } from "../jobs.ts";
 import { originOf } from "../origin.ts";
 import { restoredCopies, withCurrentOrigin } from "./history.ts";
 import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
+import { preCommandOf } from "./pre-command.ts";
 import { failed, isRunning, purposeOf, schedulesOfRun, started, succeeded } from "./runs.ts";
 import { sourceOf } from "./source.ts";
 import { syncStates } from "./states.ts";
@@ -114,6 +114,8 @@ export class BackupPass implements Pass {
       return null;
     const clusterId = tx.clusters.all()[0]?.id ?? "";
     const assigned = { ...state, run: purposeOf(state, originOf(source.copy)) };
+    const first = preCommandOf(tx, assigned, source.copy);
+    if ("error" in first) return fail(first.error);
     tx.backupStates.update(assigned);
     // An admin's schedule has no stack, and sorts first.
     const stack =
@@ -122,7 +124,7 @@ export class BackupPass implements Pass {
         .map((each) => each.stack)
         .sort()[0] ??
       state.stack;
-    const value = BackupWork.create({ destinationId: state.destinationId, clusterId, stack });
+    const value = { destinationId: state.destinationId, clusterId, stack, preCommand: first.command };
     jobs.add(createJob(tx, { id: this.#newId(), ownerId: id, volume, nodeId, work: { $case: "backup", value } }));
     return now;
   }

@@ -33,6 +33,7 @@ export function failureOf(tx: ReadTx, job: NormalizedVolumeJob, now: UnixMs): st
   return `node ${host} made no progress for ${humanDuration(STALL_MS).toLowerCase()}: check its log, and that it reaches the destination`;
 }
 
-export function stallsAtMs({ status }: NormalizedVolumeJob): UnixMs {
-  return status.changedAtMs + STALL_MS;
+export function stallsAtMs({ status, work }: NormalizedVolumeJob): UnixMs {
+  const commandMs = work?.$case === "backup" && status.doneBytes === 0 ? (work.value.preCommand?.timeoutMs ?? 0) : 0;
+  return status.changedAtMs + commandMs + STALL_MS;
 }

@@ -32,15 +32,25 @@ export function schedulesOfRun(state: BackupState): readonly NormalizedScheduleS
   return schedulesIn(state).filter(({ id }) => state.run?.scheduleIds.includes(id));
 }
 
+/** For the caller of a manual backup, who need not be allowed to read the commands in others' schedules. */
+export function withoutSchedules(state: BackupState): BackupState {
+  return { ...state, schedules: [] };
+}
+
 export function withDueTimes(state: NormalizedBackupState, schedules: readonly ScheduleState[]): NormalizedBackupState {
   const times = schedules.map(({ dueAtMs }) => dueAtMs);
   return { ...state, schedules, dueAtMs: times.length === 0 ? 0 : Math.min(...times) };
 }
 
-/** Schedules that are due together share one backup, and each counts it. */
-export function purposeOf({ manual, schedules, startedAtMs }: BackupState, origin: string): BackupPurpose {
+/**
+ * Schedules that are due together share one backup, and each counts it. Those with a pre-backup command follow one at a
+ * time, and take turns after a failure, so that a broken command stops no other schedule.
+ */
+export function purposeOf({ failures, manual, schedules, startedAtMs }: BackupState, origin: string): BackupPurpose {
   const due = manual === undefined ? schedules.filter(({ dueAtMs }) => dueAtMs <= startedAtMs) : [];
-  return { origin, scheduleIds: [...new Set(due.map(({ id }) => id))] };
+  const plain = due.filter(({ schedule }) => schedule?.preCommand === undefined);
+  const chosen = plain.length > 0 ? plain : due.filter((_, index) => index === failures % due.length);
+  return { origin, scheduleIds: [...new Set(chosen.map(({ id }) => id))] };
 }
 
 export function started(state: NormalizedBackupState, now: UnixMs, manual?: BackupRun): NormalizedBackupState {
@@ -55,8 +65,10 @@ export function succeeded(state: NormalizedBackupState, result: BackupResult, no
   const needsCleanup = needsListing || schedulesOfRun(state).some(({ schedule }) => schedule.keep !== undefined);
   const ended = { ...state, ...result, ...IDLE, succeededAtMs: now, error: "", needsListing, needsCleanup };
   if (manual !== undefined && manual.nodeId !== "") return ended;
+  const isServed = ({ dueAtMs, id, schedule }: NormalizedScheduleState): boolean =>
+    dueAtMs <= startedAtMs && (schedule.preCommand === undefined || state.run?.scheduleIds.includes(id) === true);
   const schedules = schedulesIn(state).map((each) =>
-    each.dueAtMs <= startedAtMs ? { ...each, dueAtMs: nextBackupAtMs(each.schedule, now) } : each,
+    isServed(each) ? { ...each, dueAtMs: nextBackupAtMs(each.schedule, now) } : each,
   );
   return { ...withDueTimes(ended, schedules), failures: 0 };
 }

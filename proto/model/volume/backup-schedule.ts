@@ -57,8 +57,9 @@ export function printRetention(keep: BackupRetention | undefined): string {
   return texts.length === 0 ? "all" : texts.join(", ");
 }
 
-export function printBackupSchedule({ cron, destination, keep, timeZone, volume }: BackupSchedule): string {
-  return `${volume} to ${destination} at "${cron}"${timeZone ? ` (${timeZone})` : ""}, keeping ${printRetention(keep)}`;
+export function printBackupSchedule({ cron, destination, keep, preCommand, timeZone, volume }: BackupSchedule): string {
+  const after = preCommand === undefined ? "" : `, after ${JSON.stringify(preCommand.args)}`;
+  return `${volume} to ${destination} at "${cron}"${timeZone ? ` (${timeZone})` : ""}, keeping ${printRetention(keep)}${after}`;
 }
 
 /** Says why the service cannot schedule backups of the volume with this mount source. Undefined if it can. */

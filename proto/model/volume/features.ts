@@ -69,6 +69,18 @@ const CHECK_SCHEDULE: Feature = {
   otherwise: "refuse",
 };
 
+/** An older node would make the backup without it. */
+export const PRE_COMMAND: Feature = {
+  level: 4,
+  what: "a pre-backup command",
+  fields: [
+    "BackupDestination.schedules.preCommand?",
+    "ServiceSpec.backups.schedules.preCommand?",
+    "VolumeJob.work.backup.preCommand?",
+  ],
+  otherwise: "refuse",
+};
+
 const PLUGINS: Feature = {
   level: 3,
   what: "a volume plugin",
@@ -88,4 +100,5 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   CHECK_SCHEDULE,
   BACKUP_SERIES,
   BACKUP_TIME_ZONE,
+  PRE_COMMAND,
 ];

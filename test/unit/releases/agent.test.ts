@@ -111,10 +111,7 @@ for (const { commit: release, level } of RELEASES) {
     const [bridge, address] = level < 3 ? ["172.30.0.0/16", "172.30.0.2"] : ["10.57.240.0/20", "10.57.240.2"];
     assert.deepEqual([subnet, subnetV6], [bridge, "fd00:254:1::/64"]);
     const own = reserved.get(containerIdOf(web.id));
-    assert.deepEqual(
-      [reserved.size, own?.address, own?.ports[0]?.publishedPort],
-      [services.length - 1, address, 8081],
-    );
+    assert.deepEqual([reserved.size, own?.address, own?.ports[0]?.publishedPort], [services.length - 1, address, 8081]);
     const message = await new TableFile({ dir, runDir: dir, clock, logger }).read();
     assert.ok(message !== undefined);
     const table = new NetworkTableCopy();

@@ -84,10 +84,14 @@ async function checkLevel3(group: ManagerGroup): Promise<void> {
   const { control, history } = group.leader();
   const view = await group.settle(history.stateAt(Infinity, never));
   assert.partialDeepStrictEqual(view.volumes.byName("tables"), [{ hostname: "m1", homeOf: ["db"] }]);
-  assert.partialDeepStrictEqual(await group.settle(control.listUsers({}, LOCAL)), { users: [{ spec: { name: "ci" } }] });
+  assert.partialDeepStrictEqual(await group.settle(collectPages(control.listUsers({}, LOCAL))), {
+    users: [{ spec: { name: "ci" } }],
+  });
   const { destinations } = await group.settle(control.listBackupDestinations({}, LOCAL));
   assert.partialDeepStrictEqual(destinations, [{ destination: { name: "store" }, scheduled: 2 }]);
-  const { states } = await group.settle(control.listBackupStates({ volume: "tables", destination: "" }, LOCAL));
+  const { states } = await group.settle(
+    collectPages(control.listBackupStates({ volume: "tables", destination: "" }, LOCAL)),
+  );
   assert.partialDeepStrictEqual(states, [{ crons: ["@yearly"], keep: { last: 2, daily: 7 }, runs: 2 }]);
 }
 

@@ -1,8 +1,9 @@
 // `volume backup`: runs a backup and waits for it, or stores a schedule.
 
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
-import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { parseDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";
+import type { PreCommand } from "../../../../proto/gen/backup-specs.ts";
 import { BackupState } from "../../../../proto/gen/backups.ts";
 import { features } from "../../../../proto/model/features.ts";
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
@@ -29,6 +30,9 @@ export interface BackupOptions extends Readonly<Partial<Record<KeepFlag, number>
   readonly node?: string;
   readonly schedule?: string;
   readonly scheduleTimeZone?: string;
+  readonly preCommand?: string;
+  readonly preCommandService?: string;
+  readonly preCommandTimeout?: string;
   readonly dismissAlerts?: boolean;
   readonly detach?: boolean;
   readonly quiet?: boolean;
@@ -47,13 +51,14 @@ export async function backUp(context: Context, name: string | undefined, options
     throw invalid(`--keep-${given} needs a --schedule`);
   if (timeZone !== undefined && (schedule ?? "none") === "none")
     throw invalid("--schedule-time-zone needs a --schedule");
+  const preCommand = preCommandOf(options);
   if (options.dismissAlerts === true) return dismissAlerts(context, { volume, destination: options.to ?? "" });
   if (schedule === undefined) return backUpNow(context, volume, options);
   const cron = schedule === "none" ? "" : schedule;
   // An empty value would remove the schedule.
   if (schedule !== "none") nextBackupAtMs({ cron, timeZone }, 0);
   const keep = retentionOf(countOf);
-  const request = { volume, cron, timeZone, keep, destination: options.to ?? "" };
+  const request = { volume, cron, timeZone, keep, preCommand, destination: options.to ?? "" };
   for (const feature of features.in("backupDestination", { schedules: [request] }))
     if (feature.level > BACKUPS.level) await checkDaemonSupports(context, feature);
   const control = await context.control();
@@ -63,6 +68,14 @@ export async function backUp(context: Context, name: string | undefined, options
   if (cron === "") print(context, `Removed the schedule for ${what}. Existing backups are kept.`);
   else print(context, `Scheduled ${what}, keeping ${printRetention(keep)}. The next one starts at ${first}.`);
   warnAll(context, warnings);
+}
+
+function preCommandOf(options: BackupOptions): PreCommand | undefined {
+  const { preCommand, preCommandService: service, preCommandTimeout: timeout, schedule = "none" } = options;
+  if ((preCommand ?? service ?? timeout) === undefined) return undefined;
+  if (preCommand === undefined || preCommand.trim() === "") throw invalid("specify the command with --pre-command");
+  if (schedule === "none") throw invalid("--pre-command needs a --schedule");
+  return { args: ["/bin/sh", "-c", preCommand], service: service ?? "", timeoutMs: parseDuration(timeout ?? "0s") };
 }
 
 async function dismissAlerts(context: Context, request: DismissBackupAlertsRequest): Promise<void> {

@@ -21,6 +21,9 @@ export function addBackupCommands(command: Command, context: Context): void {
     .addOption(new Option("--node <string>", "Node whose copy to back up (default: the home)").conflicts("schedule"))
     .option("--schedule <string>", "Back up on this cron schedule instead of now; 'none' removes the schedule")
     .option("--schedule-time-zone <string>", "IANA time zone of the schedule and its retention (default UTC)")
+    .option("--pre-command <command>", "Shell command to run in the volume's task before each scheduled backup")
+    .option("--pre-command-service <string>", "Service that runs it (default: the one that writes to the volume)")
+    .option("--pre-command-timeout <duration>", "Time after which it fails the backup (default 1h)")
     .addOption(
       new Option("--dismiss-alerts", "Accept a new series or an ended schedule, instead of backing up").conflicts([
         "schedule",

@@ -5,10 +5,18 @@ import { nextBackupAtMs } from "../../../../proto/model/volume/backup-schedule.t
 import { withErrorContext } from "../location.ts";
 import type { VolumeBackup, VolumeExtension } from "../types.ts";
 import { type Field, type Reader, fieldError, fields, member, oneOrList, orNull, pathOf } from "./field.ts";
-import { anything, count, text } from "./values.ts";
+import { anything, count, duration, text } from "./values.ts";
 
 const keep = fields({ last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count });
-const longForm = fields({ destination: text, schedule, schedule_time_zone: timeZone, keep });
+const longForm = fields({
+  destination: text,
+  schedule,
+  schedule_time_zone: timeZone,
+  pre_command: preCommand,
+  pre_command_service: text,
+  pre_command_timeout: duration,
+  keep,
+});
 
 function schedule(field: Field): string {
   return checkedText(field, (cron) => nextBackupAtMs({ cron }, 0));
@@ -16,6 +24,13 @@ function schedule(field: Field): string {
 
 function timeZone(field: Field): string {
   return checkedText(field, zoneOffset);
+}
+
+/** A string is run by the shell, as in a health check. */
+function preCommand(field: Field): readonly string[] {
+  const words = oneOrList(text)(field);
+  if (words.join("").trim() === "") throw fieldError(field, "must not be empty");
+  return field.node.kind === "list" ? words : ["/bin/sh", "-c", ...words];
 }
 
 function checkedText(field: Field, check: (value: string) => unknown): string {
@@ -29,6 +44,8 @@ function backup(field: Field): VolumeBackup {
   const found = longForm(field);
   const missing = (["destination", "schedule"] as const).find((key) => (found[key] ?? "") === "");
   if (missing !== undefined) throw fieldError(field, `${missing} is required`);
+  if (found.pre_command === undefined && (found.pre_command_service ?? found.pre_command_timeout) !== undefined)
+    throw fieldError(field, "pre_command is required");
   return found;
 }
 

@@ -1,10 +1,12 @@
 // Gives the backup schedules of the top-level volumes to the services that write to them.
 
-import { BackupRetention, type BackupSchedule } from "../../../../proto/gen/backup-specs.ts";
+import { parseDuration } from "../../../../proto/base/units.ts";
+import { BackupRetention, type BackupSchedule, type PreCommand } from "../../../../proto/gen/backup-specs.ts";
 import { Mount_Type, type ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { effectiveRetention, unschedulableReason } from "../../../../proto/model/volume/backup-schedule.ts";
-import { errorAt, locationOf } from "../location.ts";
+import { type SourceLocation, errorAt, locationOf } from "../location.ts";
+import type { VolumeBackup } from "../types.ts";
 import { type StackScope, createMessage, fullName } from "./scope.ts";
 
 /** Throws InvalidArgument for a volume that none of its services can back up. */
@@ -14,7 +16,9 @@ export function withBackups<T extends { readonly spec: ServiceSpec }>(services: 
     scope,
   );
   return services.map((service) => {
-    const own = schedules.filter(({ volume }) => reasonOf(service.spec, volume) === undefined);
+    const own = schedules
+      .filter(({ volume }) => reasonOf(service.spec, volume) === undefined)
+      .filter(({ preCommand }) => preCommand === undefined || preCommand.service === service.spec.name);
     return own.length === 0 ? service : { ...service, spec: { ...service.spec, backups: { schedules: own } } };
   });
 }
@@ -28,14 +32,33 @@ function schedulesOf(specs: readonly ServiceSpec[], scope: StackScope): readonly
     const reasons = specs.filter((spec) => mounts(spec, volume)).map((spec) => reasonOf(spec, volume));
     if (reasons.length === 0) scope.notes.add(at, `volume ${key} is not backed up: no service mounts it`);
     else if (!reasons.includes(undefined)) throw errorAt(at, `volume ${key} cannot be backed up: ${reasons[0]}`);
-    return written.map(({ destination = "", keep = {}, schedule = "", schedule_time_zone: timeZone }) => ({
+    const writers = specs.filter((spec) => reasonOf(spec, volume) === undefined).map(({ name }) => name);
+    return written.map(({ destination = "", keep = {}, schedule = "", schedule_time_zone: timeZone, ...rest }) => ({
       volume,
       destination,
       cron: schedule,
       timeZone: timeZone || undefined,
+      preCommand: preCommandOf(rest, { at, scope, writers }),
       keep: effectiveRetention(createMessage(BackupRetention, keep)),
     }));
   });
+}
+
+function preCommandOf(
+  { pre_command: args, pre_command_service: key, pre_command_timeout: timeout = "0s" }: VolumeBackup,
+  {
+    at,
+    scope,
+    writers,
+  }: { readonly at: SourceLocation | undefined; readonly scope: StackScope; readonly writers: readonly string[] },
+): PreCommand | undefined {
+  if (args === undefined || writers.length === 0) return undefined;
+  const [service, other] = writers.filter((name) => key === undefined || name === fullName(scope, key));
+  if (service === undefined)
+    throw errorAt(at, `pre_command_service: ${key} is not a service that writes to the volume`);
+  if (other !== undefined)
+    throw errorAt(at, "several services write to the volume: choose one with pre_command_service");
+  return { args, service, timeoutMs: parseDuration(timeout) };
 }
 
 function mounts({ task }: ServiceSpec, volume: string): boolean {

@@ -52,3 +52,17 @@ test("a schedule that cannot work is rejected with its line, and one that is unu
     assert.throws(() => shop(text), message);
   assert.match(shop(file(NIGHTLY, web())).notes.join(), /volume data is not backed up: no service mounts it/);
 });
+
+test("a schedule with a command goes only to the service that runs it, also after stack config", () => {
+  const two = `${web("volumes: [data:/data]")}  db:\n    image: postgres\n    volumes: [data:/data]\n`;
+  const having = (keys: string): string => file(`{destination: d, schedule: '@daily', ${keys}}`, two);
+  const text = having("pre_command: 'dump >$$OUT', pre_command_service: db, pre_command_timeout: 2h");
+  const expected = { args: ["/bin/sh", "-c", "dump >$OUT"], service: "shop_db", timeoutMs: 7_200_000 };
+  for (const each of [text, printProject(projectOf(text))])
+    assert.deepEqual(backupSchedulesOf(specOf(each, "shop_db"))[0]?.preCommand, expected);
+  assert.deepEqual(schedules(text, "shop_web"), []);
+  assert.throws(() => shop(having("pre_command: dump")), /choose one with pre_command_service/);
+  assert.throws(() => shop(having("pre_command: dump, pre_command_service: bd")), /bd is not a service that writes/);
+  assert.throws(() => shop(having("pre_command: []")), /must not be empty/);
+  assert.throws(() => shop(having("pre_command_service: db")), /pre_command is required/);
+});
