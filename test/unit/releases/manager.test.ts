@@ -87,7 +87,7 @@ async function checkLevel3(group: ManagerGroup): Promise<void> {
   assert.partialDeepStrictEqual(await group.settle(collectPages(control.listUsers({}, LOCAL))), {
     users: [{ spec: { name: "ci" } }],
   });
-  const { destinations } = await group.settle(control.listBackupDestinations({}, LOCAL));
+  const { destinations } = await group.settle(collectPages(control.listBackupDestinations({}, LOCAL)));
   assert.partialDeepStrictEqual(destinations, [{ destination: { name: "store" }, scheduled: 2 }]);
   const { states } = await group.settle(
     collectPages(control.listBackupStates({ volume: "tables", destination: "" }, LOCAL)),

@@ -102,7 +102,9 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
     }
     const ended = await untilEnded(context, state, quiet);
     if (!started) continue;
-    if (ended.error !== "")
+    // The error may be that of a scheduled backup that followed at once.
+    const isMade = ended.snapshotId !== state.snapshotId && ended.succeededAtMs >= state.startedAtMs;
+    if (ended.error !== "" && !isMade)
       throw new SwarmError("FailedPrecondition", `the backup of ${subject} failed: ${ended.error}`);
     const id = shortBackupId(ended.snapshotId);
     const size = printDecimalBytes(ended.sizeBytes);

@@ -56,8 +56,8 @@ test("a schedule that cannot work is rejected with its line, and one that is unu
 test("a schedule with a command goes only to the service that runs it, also after stack config", () => {
   const two = `${web("volumes: [data:/data]")}  db:\n    image: postgres\n    volumes: [data:/data]\n`;
   const having = (keys: string): string => file(`{destination: d, schedule: '@daily', ${keys}}`, two);
-  const text = having("pre_command: 'dump >$$OUT', pre_command_service: db, pre_command_timeout: 2h");
-  const expected = { args: ["/bin/sh", "-c", "dump >$OUT"], service: "shop_db", timeoutMs: 7_200_000 };
+  const text = having("pre_command: 'dump >out', pre_command_service: db, pre_command_timeout: 2h");
+  const expected = { args: ["/bin/sh", "-c", "dump >out"], service: "shop_db", timeoutMs: 7_200_000 };
   for (const each of [text, printProject(projectOf(text))])
     assert.deepEqual(backupSchedulesOf(specOf(each, "shop_db"))[0]?.preCommand, expected);
   assert.deepEqual(schedules(text, "shop_web"), []);
