@@ -32,6 +32,7 @@ export class LocalCopies implements VolumeCopies {
   readonly #staging: StagedCopies;
   readonly #users: VolumeUsers;
   readonly #pins = new Set<Pin>();
+  readonly #reservations = new Set<Pick<Pin, "name">>();
 
   constructor({ catalog, clock, staging, users }: CopiesOptions) {
     this.#clock = clock;
@@ -97,6 +98,27 @@ export class LocalCopies implements VolumeCopies {
     const pin = this.#pins.values().find((each) => each.name === name);
     if (pin !== undefined)
       throw preconditionError(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
+  }
+
+  /** Keeps standalone containers off the volume until the returned function is called. Throws if one runs on it. */
+  reserve(name: string): () => void {
+    const user = this.#users.of(name).find((each) => !each.hasEnded && this.#users.isStandalone(each.containerId));
+    const id = user?.containerId.slice(0, 12);
+    if (id !== undefined)
+      throw preconditionError(
+        `container ${id} uses volume ${name}: stop it there with "tsswarm stop ${id}", or restore to another volume with --as`,
+      );
+    const reservation = { name };
+    this.#reservations.add(reservation);
+    return () => void this.#reservations.delete(reservation);
+  }
+
+  checkUnreserved(names: readonly string[]): void {
+    const name = this.#reservations.values().find((each) => names.includes(each.name))?.name;
+    if (name !== undefined)
+      throw preconditionError(
+        `volume ${name} is being restored from a backup: wait for that, or cancel it with "tsswarm volume restore ${name} --cancel"`,
+      );
   }
 
   seal(name: string, epoch: number, signal: AbortSignal): Promise<StoredVolume> {

@@ -219,6 +219,7 @@ export class LocalVolumes {
       use.name === "" ? anonymous(use, anonymousVolumeName(containerId, use.target)) : use,
     );
     const volumes = named.map(({ name }) => name);
+    if (this.#users.isStandalone(containerId)) this.copies.checkUnreserved(volumes);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
     for (const name of volumes) await this.#passGate(name, signal);

@@ -88,6 +88,10 @@ export class VolumeUsers {
     return this.of(volume).filter(({ containerId, hasEnded }) => !hasEnded || this.#kept.has(containerId));
   }
 
+  isStandalone(containerId: string): boolean {
+    return this.#kept.has(containerId);
+  }
+
   keep(user: VolumeUser): void {
     this.#kept.add(user.containerId);
     this.#users.set(user.containerId, user);

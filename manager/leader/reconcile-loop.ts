@@ -73,7 +73,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
-    new VolumeRestorePass(),
+    new VolumeRestorePass(newTaskId),
     new EpochPass(newTaskId),
     new HomePass(),
     new NeedsPass(),

@@ -1,6 +1,7 @@
 // Does what volume moves (volumes/moves/) require of tasks. While the data is copied, each running task gets a
 // placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts as
 // a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
+// `volume restore --stop` replaces tasks in the same way.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
@@ -21,6 +22,7 @@ import { type NewId, type Pass } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { tasksToStop } from "../volumes/backups/restore-stop.ts";
 import { mountsAny, tasksOnSource } from "../volumes/moves/tasks.ts";
 import { NO_RESTARTS, newTask, replaceTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
@@ -59,6 +61,7 @@ export class MoveTasksPass implements Pass {
     const run = { now, limit };
     const moves = tx.volumeMoves.all().filter((move) => isBeforeCommit(move) && move.startedAtMs > 0);
     const isDone =
+      tasksToStop(tx).every(({ id }) => this.#task(tx, { id }, run)) &&
       moves.every((move) => tasksOnSource(tx, move).every(({ id }) => this.#task(tx, { id, move }, run))) &&
       [...this.#placeholders].every((id) => this.#placeholder(tx, { id, moves }, run)) &&
       tx.volumeMoves.all().every((move) => excludedFromTarget(tx, move).every((pair) => this.#admit(tx, pair, run)));
@@ -67,12 +70,12 @@ export class MoveTasksPass implements Pass {
   }
 
   /** Returns false if the transaction is full, as do the other methods. */
-  #task(tx: WriteTx, { id, move }: { readonly id: string; readonly move: NormalizedVolumeMove }, run: Run): boolean {
+  #task(tx: WriteTx, { id, move }: { readonly id: string; readonly move?: NormalizedVolumeMove }, run: Run): boolean {
     const task = tx.tasks.get(id);
     const service = task === undefined ? undefined : tx.services.get(task.serviceId);
     if (task === undefined || service === undefined || service.pendingDelete || !wantsToRun(task.desiredState))
       return true;
-    if (isPausing(move)) return this.#replace(tx, { old: task, service }, { ...run, like: task });
+    if (move === undefined || isPausing(move)) return this.#replace(tx, { old: task, service }, { ...run, like: task });
     return !isServing(task) || isJob(service.spec) || this.#prepare(tx, { old: task, service }, run);
   }
 

@@ -28,6 +28,7 @@ const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
   updateNode: "node",
   updateCluster: "cluster",
   setBackupSchedule: "backupDestination",
+  restoreVolume: "volumeRestore",
   setRedis: "redisSetting",
 };
 
@@ -56,6 +57,7 @@ export function checkLeaderSupports(
     .concat(call.name === "setBackupSchedule" ? finder.in(kind, { schedules: [call.request] }) : [])
     .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
     .concat(hasWorkerUrl ? [REDIS_WORKER_URL] : [])
+    .concat(kind === "volumeRestore" ? finder.in(kind, call.request as object) : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(

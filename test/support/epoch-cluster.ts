@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { failoverVolume } from "../../manager/control/volumes/failover/failover.ts";
 import { useVolume } from "../../manager/control/volumes/use.ts";
+import { WITHDRAWN } from "../../manager/volumes/epochs/withdraw.ts";
 import { storeReports, withAbsent } from "../../manager/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../proto/gen/specs.ts";
@@ -37,6 +38,8 @@ export class EpochCluster extends VolumeCluster {
   readonly broken: Map<string, string> = new Map();
   /** Nodes that neither run jobs nor report volumes. */
   readonly silent: Set<string> = new Set();
+  /** The copies, as "<node>.<name>", on which a standalone container runs. */
+  readonly containers: Set<string> = new Set();
 
   constructor(policy?: VolumePolicy) {
     super(policy);
@@ -125,10 +128,12 @@ export class EpochCluster extends VolumeCluster {
   #runJob(job: NormalizedVolumeJob): void {
     const error = this.broken.get(job.nodeId) ?? this.#attempt(job);
     const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
-    const state = job.work?.$case === "replicate" ? RUNNING : error === "" ? SUCCEEDED : FAILED;
+    const isReserved = job.work?.$case === "reserve" && error === "";
+    const doneBytes = isReserved ? 1 : job.status.doneBytes;
+    const state = job.work?.$case === "replicate" || isReserved ? RUNNING : error === "" ? SUCCEEDED : FAILED;
     if (state === job.status.state && error === job.status.error) return;
     this.commit((tx) =>
-      tx.volumeJobs.update({ ...job, status: { ...job.status, state, error, changedAtMs: tx.atMs } }),
+      tx.volumeJobs.update({ ...job, status: { ...job.status, state, error, doneBytes, changedAtMs: tx.atMs } }),
     );
   }
 
@@ -136,9 +141,12 @@ export class EpochCluster extends VolumeCluster {
   #attempt({ nodeId, peerNodeId, volume, work }: NormalizedVolumeJob): string {
     const id = `${nodeId}.${volume}`;
     const disk = this.disks.get(id);
+    if (work?.$case === "reserve" && this.containers.has(id)) return "a container uses the volume";
     if (work?.$case === "resize") this.setDisk(id, work.value);
     else if (work?.$case === "activate") {
       const { epoch, lineage, stagedId } = work.value;
+      if (stagedId === WITHDRAWN) return disk?.epoch === epoch ? "" : "the received copy is missing";
+      if (stagedId !== "" && this.containers.has(id)) return "a container uses the volume";
       if (disk === undefined && stagedId === "") return "the volume is missing";
       if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });
     } else if (work?.$case === "retire") {

@@ -89,8 +89,8 @@ test("a restore has everything that the volume had, and so has one with plain re
   assert.deepEqual(describe(restored), describe(data));
   assert.deepEqual(describe(`${dir}/plain/volume`), describe(data));
   assert.deepEqual(volumes.copies.find("copy").record.labels, { team: "shop" });
-  const hasHoles = statSync(join(restored, "sparse")).blocks < 1_000;
-  assert.equal(warnings?.length, hasHoles ? 0 : 1);
+  assert.ok(statSync(join(restored, "sparse")).blocks < 1_000);
+  assert.deepEqual(warnings, []);
 });
 
 test("an empty volume keeps its owner, and a change that keeps size and time is backed up", async (t) => {
@@ -118,6 +118,40 @@ test("a sized volume comes back on btrfs, with the larger size that its service 
     for (const { name } of volumes.named()) await volumes.remove(name, t.signal);
     await volumes.staging.keepOnly(new Set(), t.signal);
   }
+});
+
+for (const [what, script, size] of [
+  ["a sparse file that is longer than the volume", "echo a > f; truncate -s 300M f; echo z >> f", /^128M$/],
+  ["reflinked files", "yes | head -c 50M > f; for n in 1 2 3; do cp --reflink f f$n; done", /^320M$/],
+  ["no space left", "for n in 1 2 3 4; do yes > f$n 2>/dev/null; sync -f .; done", /^(128|192|256)M$/],
+] as const)
+  test(`a sized volume with ${what} is restored, and grows only with a warning`, async (t) => {
+    const { activate, backUp, restore, volumes } = await open(t);
+    const options = { size: "128M" };
+    await volumes.create({ name: "data", driver: "", labels: {}, options }, t.signal);
+    try {
+      const data = await filesOf(volumes, "data", t.signal);
+      shell(`set +e; ${script}`, data);
+      const { warnings } = await restore({ snapshotId: await backUp(), options });
+      assert.deepEqual(describeTree(await activate()), describeTree(data));
+      const { path, record } = volumes.copies.find("copy");
+      assert.match(record.options["size"] ?? "", size);
+      assert.equal(warnings?.length, record.options["size"] === options.size ? 0 : 1);
+      assert.ok(statSync(join(path, "btrfs.img")).size <= 320 * 2 ** 20);
+    } finally {
+      for (const { name } of volumes.named()) await volumes.remove(name, t.signal);
+      await volumes.staging.keepOnly(new Set(), t.signal);
+    }
+  });
+
+test("a disk that fills up during a restore is reported as the node's", async (t) => {
+  const { backUp, restore, volumes } = await open(t, "tmpfs");
+  const data = await createVolume(volumes);
+  writeFileSync(join(data, "file"), Buffer.alloc(2 ** 20, 1));
+  const progress = (): void => void shell("yes >> filler 2>/dev/null || true", data);
+  await assert.rejects(restore({ snapshotId: await backUp() }, { progress }), {
+    message: /^the node ran out of disk space for volume copy/,
+  });
 });
 
 test("a restore is refused before it downloads if it would overwrite data or not fit", async (t) => {

@@ -30,6 +30,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
+  reserve: async ({ volumes }) => (await import("../reserve-job.ts")).reserveHandler(volumes),
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
   replicate: async ({ volumes }) => (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized()),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),

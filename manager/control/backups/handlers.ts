@@ -30,7 +30,7 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
       yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
-    cancelVolumeRestore: ({ ref }) => cancelRestore(deps, ref),
+    cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
   };
 }

@@ -10,6 +10,7 @@ import { activeRestoreOf, endRestore } from "../../volumes/backups/restores.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { chooseBackup, requireChosen } from "./choose.ts";
 import type { BackupDeps } from "./types.ts";
+import { watchBackup } from "./watch.ts";
 
 export async function restoreVolume(
   deps: BackupDeps,
@@ -31,6 +32,7 @@ export async function restoreVolume(
       backup,
       volume: target,
       overwrite: request.overwrite,
+      stop: request.stop === true,
       node: request.nodeRef === "" ? undefined : findNode(tx, request.nodeRef),
       newId: () => newId(deps.random),
       limits: deps.backupAccess?.limits,
@@ -40,16 +42,22 @@ export async function restoreVolume(
   return { ...begun, warnings: [...warnings, ...begun.warnings] };
 }
 
-/** Only a restore that is not committed yet can be cancelled. */
-export function cancelRestore({ backupAccess, store }: BackupDeps, volume: string): Promise<VolumeRestore> {
-  return store.update((tx) => {
-    backupAccess?.requireVolume(tx, volume);
+/** Returns once the restore can no longer take effect, and throws if it has or still may. */
+export async function cancelRestore(deps: BackupDeps, volume: string, signal: AbortSignal): Promise<VolumeRestore> {
+  const { id } = await deps.store.update((tx) => {
+    deps.backupAccess?.requireVolume(tx, volume);
     checkVolumeName(volume);
     const restore = activeRestoreOf(tx, volume);
     if (restore === undefined) throw new SwarmError("NotFound", `volume ${volume} is not being restored`);
-    if (restore.phase !== Phase.DOWNLOADING)
-      throw new SwarmError("FailedPrecondition", `the restored volume ${volume} is already being installed`);
-    endRestore(tx, restore, { error: "it was cancelled", now: tx.atMs });
+    const error = restore.error || "it was cancelled";
+    if (restore.phase === Phase.DOWNLOADING) endRestore(tx, restore, { error, now: tx.atMs });
+    else tx.volumeRestores.update({ ...restore, error });
     return restore;
   });
+  for await (const { restore } of watchBackup(deps, id, signal)) {
+    if (restore?.phase === Phase.FAILED) return restore;
+    if (restore?.phase === Phase.COMPLETE)
+      throw new SwarmError("FailedPrecondition", `it is too late to cancel: volume ${volume} has been restored`);
+  }
+  throw new SwarmError("Unavailable", "the leader changed: try again");
 }

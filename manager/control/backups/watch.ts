@@ -4,32 +4,52 @@ import { childSignal } from "../../../proto/base/abort.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
-import type { BackupState } from "../../../proto/gen/backups.ts";
+import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { whyNotInstalling } from "../../volumes/backups/restore-download.ts";
+import { isRestoring, jobOf } from "../../volumes/backups/restores.ts";
 import { isRunning, withoutSchedules } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
-import { copyId } from "../../volumes/copies.ts";
-import { activationErrorOf } from "../../volumes/epochs/blocked.ts";
+import { hasSucceeded } from "../../volumes/jobs.ts";
 import { committedChanges } from "../streams/changes.ts";
 import type { BackupDeps } from "./types.ts";
+
+/** How long a caller waits for a node to confirm that a restore was given up in time. */
+const CONFIRM_MS = 20_000;
 
 export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSignal): AsyncGenerator<BackupProgress> {
   const { backupAccess, store } = deps;
   let last = progressOf(deps, id);
   backupAccess?.requireVolume(store.view(), (last.state ?? last.restore)?.volume ?? "");
   const watching = childSignal(signal);
+  let cancelTimer: (() => void) | undefined;
+  const limitWait = ({ restore }: BackupProgress): void => {
+    if (restore === undefined || restore.error === "") return;
+    if (isRestoring(restore)) cancelTimer ??= deps.clock.after(CONFIRM_MS, () => watching.abort(unconfirmed(restore)));
+    else cancelTimer?.();
+  };
   try {
     const later = committedChanges(store, watching.signal);
+    limitWait(last);
     yield last;
     for await (const { events } of later) {
       if (!events.some(({ kind }) => kind === "backupState" || kind.startsWith("volume"))) continue;
       const progress = progressOf(deps, id);
+      limitWait(progress);
       if (!equalValues(progress, last)) yield progress;
       last = progress;
     }
   } finally {
+    cancelTimer?.();
     watching.abort(new SwarmError("Cancelled", "the watch has ended"));
     watching.release();
   }
+}
+
+function unconfirmed({ hostname, volume }: VolumeRestore): SwarmError {
+  return new SwarmError(
+    "FailedPrecondition",
+    `the restore of volume ${volume} is still pending, because ${hostname} does not respond and may have installed the backup: bring ${hostname} back, or remove it with "tsswarm node rm ${hostname}" if it is lost`,
+  );
 }
 
 function progressOf(deps: BackupDeps, id: string): BackupProgress {
@@ -38,11 +58,11 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const restore = view.volumeRestores.get(id);
   if (state === undefined && restore === undefined)
     throw new SwarmError("NotFound", 'its result is no longer stored: check with "tsswarm volume backups"');
-  const [job] = view.volumeJobs.byOwner(id);
+  const job = restore === undefined ? view.volumeJobs.byOwner(id)[0] : jobOf(view, restore, "restore");
   const { doneBytes = 0, error = "", totalBytes = 0 } = job?.status ?? {};
-  const copy = restore && view.volumes.get(copyId({ name: restore.volume, nodeId: restore.nodeId }));
-  const installError = copy === undefined ? "" : activationErrorOf(view, copy);
-  const waiting = job === undefined ? (state === undefined ? installError : waitingFor(deps, state)) : error;
+  const isDownloaded = restore?.phase === Phase.DOWNLOADING && job !== undefined && hasSucceeded(job);
+  const ofJob = isDownloaded ? (whyNotInstalling(view, restore) ?? "") : error;
+  const waiting = job === undefined && state !== undefined ? waitingFor(deps, state) : ofJob;
   return { state: state && withoutSchedules(state), restore, doneBytes, totalBytes, waiting };
 }
 

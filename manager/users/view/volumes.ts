@@ -82,7 +82,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
 export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
   [
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
-    ...(["phase", "phaseAtMs", "epoch"] as const),
+    ...(["phase", "phaseAtMs", "epoch", "stop", "groupId"] as const),
   ],
   { meta, error: progressText, warnings: () => [], needs: () => [] },
 );

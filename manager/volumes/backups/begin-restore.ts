@@ -6,16 +6,19 @@ import { VolumeRestore } from "../../../proto/gen/backups.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
 import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../pass.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { checkNoOperation } from "../epochs/busy.ts";
 import { createJob } from "../jobs.ts";
 import { noDestinationText } from "./jobs.ts";
+import { whyNotStoppable } from "./restore-stop.ts";
 import { restoreTargetOf } from "./restore-target.ts";
-import { type Replacement, whyNotReplaceable } from "./restores.ts";
+import { type Replacement, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 import { ownersOf } from "./users.ts";
 
 /** Includes those that ended in the last hour. */
@@ -30,6 +33,9 @@ export interface NewRestore {
   readonly overwrite?: boolean;
   /** For a deployer: restricts the nodes. */
   readonly limits?: NodeNeeds | undefined;
+  /** As in VolumeRestore. */
+  readonly stop?: boolean;
+  readonly groupId?: string;
   /** For a deployer: throws unless the restore is allowed. The node then also checks the volume's stack. */
   readonly authorize?: ((view: ReadTx, restore: Replacement & { readonly stack: string }) => void) | undefined;
 }
@@ -42,7 +48,7 @@ export interface BegunRestore {
 
 /** Writes the restore and its job, or throws a SwarmError before it writes anything. */
 export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
-  const { authorize, backup, newId, overwrite = false, volume } = request;
+  const { authorize, backup, groupId = "", newId, overwrite = false, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
   checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
   if (tx.volumeRestores.count() >= RESTORES_MAX)
@@ -58,15 +64,20 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
     node: request.node,
     isSized: sized !== undefined || backup.capacityBytes > 0,
   });
-  authorize?.(tx, { volume, services, nodeId: node.id, stack: backup.stack });
+  const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
+  const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
+  authorize?.(tx, { volume, services: users, nodeId: node.id, stack: backup.stack });
   const id = newId();
   const restore = withMeta(
     VolumeRestore.create({
       ...{ id, volume, nodeId: node.id, hostname: nodeName(node) },
-      ...{ destinationName, snapshotId, overwrite, services, needs, phaseAtMs: tx.atMs },
+      ...{ destinationName, snapshotId, overwrite, stop, groupId, services, needs, phaseAtMs: tx.atMs },
     }),
   );
-  const refusal = whyNotReplaceable(tx, restore);
+  const refusal =
+    whyNotReplaceable(tx, { ...restore, overwrite: true }) ??
+    tasks.flatMap((task) => whyInTheWay(tx, task, request) ?? [])[0] ??
+    whyNotReplaceable(tx, restore);
   if (refusal !== undefined) throw preconditionError(refusal);
   const stack = authorize === undefined ? "" : backup.stack;
   const mount = sized ?? mounts[0];
@@ -79,4 +90,18 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   tx.volumeRestores.create(restore);
   createJob(tx, { id: newId(), ownerId: id, volume, nodeId: node.id, work: { $case: "restore", value } });
   return { restore, backup, warnings };
+}
+
+function whyInTheWay(
+  tx: WriteTx,
+  task: NormalizedTask,
+  { backup, node, stop, volume }: NewRestore,
+): string | undefined {
+  const inUse = `task ${taskName(task)} uses volume ${volume}`;
+  const obstacle = whyNotStoppable(tx, task);
+  if (obstacle !== undefined) return `${inUse}: ${obstacle}`;
+  if (stop === true) return undefined;
+  const names = backup.volume === volume ? volume : `${backup.volume} --as ${volume}`;
+  const choices = `--backup ${shortBackupId(backup.id)}${node === undefined ? "" : ` --node ${node.id}`}`;
+  return `${inUse}: to stop it, replace its data and start it again, run "tsswarm volume restore ${names} ${choices} --overwrite --stop", or restore to another volume with --as`;
 }

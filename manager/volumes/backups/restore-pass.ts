@@ -1,99 +1,108 @@
-// Commits the volume restores whose download has succeeded, and ends them once the node has installed the copy.
-// Invariant: nothing but the restore and its job changes before the commit.
+// Takes volume restores through their phases, and withdraws the activations that failed ones have left.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
-import { type Pass, earlier } from "../../pass.ts";
+import { type NewId, type Pass, earlier } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
-import type { WriteTx } from "../../store/tx.ts";
-import { copyId, copyOn } from "../copies.ts";
-import { activateCopy, activationWrites } from "../epochs/activate.ts";
-import { whyBlocked } from "../epochs/blocked.ts";
-import { hasSucceeded } from "../jobs.ts";
-import { failureOf, stallsAtMs } from "./jobs.ts";
-import { endRestore, isRestoring, whyNotReplaceable } from "./restores.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { copyOn } from "../copies.ts";
+import { activationWrites } from "../epochs/activate.ts";
+import { WITHDRAWN, withdrawActivation } from "../epochs/withdraw.ts";
+import { checkDownload } from "./restore-download.ts";
+import { type Installation, beginInstall, install } from "./restore-install.ts";
+import { reserve, unreservedNodes } from "./restore-reservations.ts";
+import { type RestoreStep, abandonedCopy, endRestore, isRestoring } from "./restores.ts";
 
 /** How long an ended restore is stored. */
 const ENDED_MS = 3_600_000;
-const INSTALL_MS = 5 * 60_000;
 
-const WATCHED_KINDS: ReadonlySet<string> = new Set(["node", "volume", "volumeJob", "volumeRestore"]);
+const WATCHED_KINDS: ReadonlySet<string> = new Set(["cluster", "node", "volume", "volumeJob", "volumeRestore"]);
 
 export class VolumeRestorePass implements Pass {
   readonly name = "volume restores";
   readonly seesKeptTasks = true;
+  readonly #newId: NewId;
+  /** The IDs of the copies that await activation. */
+  readonly #activating = new Set<string>();
   #isDirty = false;
+  #watchesTasks = false;
   #nextAtMs: UnixMs | null = null;
 
-  observe({ kind }: StoreEvent): void {
-    this.#isDirty ||= WATCHED_KINDS.has(kind);
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe({ kind, object }: StoreEvent): void {
+    this.#isDirty ||= WATCHED_KINDS.has(kind) || (kind === "task" && this.#watchesTasks);
+    if (kind === "volume" && awaitsActivation(object)) this.#activating.add(object.id);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
-    const times: (UnixMs | null)[] = [];
-    for (const restore of tx.volumeRestores.all()) {
+    for (const id of this.#activating) {
+      const copy = tx.volumes.get(id);
+      if (copy === undefined || !awaitsActivation(copy)) this.#activating.delete(id);
+      else if (isOfFailedRestore(tx, copy)) {
+        const replaces = tx.volumes.byName(copy.name).filter(({ retirement }) => retirement !== undefined);
+        if (!tx.fits(limit, activationWrites(tx, copy, { services: [], now, replaces }))) return now;
+        withdrawActivation(tx, copy, now);
+      }
+    }
+    const times: UnixMs[] = [];
+    const restores = tx.volumeRestores.all();
+    for (const restore of restores) {
       if (!tx.fits(limit, writesOf(tx, restore, now))) return now;
-      times.push(advance(tx, restore, now));
+      times.push(advance(tx, { restore, now, newId: this.#newId }));
     }
     this.#isDirty = false;
-    this.#nextAtMs = earlier(times);
+    this.#watchesTasks = restores.some((restore) => restore.stop && isRestoring(restore));
+    this.#nextAtMs = earlier(times.filter(Number.isFinite));
     return this.#nextAtMs;
   }
 }
 
-/** The most that one step writes. */
-function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): readonly { readonly id: string }[] {
-  const { id, nodeId, services, volume } = restore;
-  const jobs = tx.volumeJobs.byOwner(id);
-  const node = tx.nodes.get(nodeId);
-  if (node === undefined || restore.phase !== Phase.DOWNLOADING || !jobs.some(hasSucceeded)) return [restore, ...jobs];
-  return [restore, ...jobs, ...activationWrites(tx, copyOn(tx, node, volume), { stagedId: id, services, now })];
+/** Beside an older manager the homes move first. The restore's record may have expired, but nothing else overwrites. */
+function isOfFailedRestore(tx: ReadTx, { activation }: NormalizedVolumeCopy): boolean {
+  if (activation === undefined || restoreHoldOf(tx) !== undefined) return false;
+  const restore = tx.volumeRestores.get(activation.stagedId);
+  return restore === undefined ? activation.overwrite || activation.stagedId === WITHDRAWN : restore.error !== "";
 }
 
-function advance(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): UnixMs | null {
+/** The most that one step writes. The nodes stand in for their reserve jobs. */
+function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): readonly { readonly id: string }[] {
+  const { id, nodeId, services, volume } = restore;
+  if (!isRestoring(restore)) return [restore];
+  const node = tx.nodes.get(nodeId);
+  const copy = node === undefined ? abandonedCopy(tx, restore) : copyOn(tx, node, volume);
+  const activation = copy === undefined ? [] : activationWrites(tx, copy, { stagedId: id, services, now });
+  return [restore, ...tx.volumeJobs.byOwner(id), ...unreservedNodes(tx, restore), ...activation];
+}
+
+function advance(tx: WriteTx, installation: Installation): UnixMs {
+  const { now, restore } = installation;
   if (isRestoring(restore)) {
-    const next = restore.phase === Phase.DOWNLOADING ? download(tx, restore, now) : install(tx, restore, now);
+    const next = restore.phase === Phase.DOWNLOADING ? download(tx, installation) : install(tx, installation);
     if (typeof next === "number") return next;
     endRestore(tx, restore, { ...next, now });
     return now;
   }
   if (now < restore.phaseAtMs + ENDED_MS) return restore.phaseAtMs + ENDED_MS;
   tx.volumeRestores.remove(restore.id);
-  return null;
+  return Infinity;
 }
 
-/** When to check again, or how the restore ends. */
-type Step = UnixMs | { readonly error: string };
-
-function download(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): Step {
-  const { id, nodeId, overwrite, services, volume } = restore;
-  const [job] = tx.volumeJobs.byOwner(id);
-  const node = tx.nodes.get(nodeId);
+function download(tx: WriteTx, installation: Installation): RestoreStep {
+  const { newId, now, restore } = installation;
+  const node = tx.nodes.get(restore.nodeId);
   if (node === undefined) return { error: `node ${restore.hostname} was removed from the cluster` };
-  if (job === undefined) return { error: "it was interrupted: run it again" };
-  const error = hasSucceeded(job) ? whyNotReplaceable(tx, restore) : failureOf(tx, job, now);
-  if (error !== undefined) return { error };
-  if (!hasSucceeded(job)) return stallsAtMs(job);
-  const { epoch } = activateCopy(tx, copyOn(tx, node, volume), { stagedId: id, overwrite, services, now });
-  tx.volumeJobs.remove(job.id);
-  tx.volumeRestores.update({
-    ...restore,
-    phase: Phase.INSTALLING,
-    phaseAtMs: now,
-    epoch,
-    warnings: job.status.warnings,
-  });
+  // A node that was down when the restore began may be back.
+  reserve(tx, restore, newId);
+  const step = checkDownload(tx, restore, now);
+  if (step !== "ready") return step;
+  beginInstall(tx, installation, copyOn(tx, node, restore.volume));
   return now;
-}
-
-function install(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): Step {
-  const { epoch, hostname, nodeId, phaseAtMs, volume } = restore;
-  const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
-  if (copy?.disk?.epoch === epoch) return { error: "" };
-  if (tx.nodes.get(nodeId) === undefined) return { error: `node ${hostname} was removed from the cluster` };
-  if (copy?.activation?.epoch !== epoch) return { error: "another copy was chosen before it was installed" };
-  if (now < phaseAtMs + INSTALL_MS) return phaseAtMs + INSTALL_MS;
-  return { error: `the backup is downloaded, and the leader keeps trying to install it: ${whyBlocked(tx, copy)}` };
 }

@@ -1,11 +1,10 @@
-// The rules of a volume restore that hold both when it starts and when it is committed.
+// The rules of a volume restore that hold both when it starts and when it is installed.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { taskName } from "../../../proto/model/task/name.ts";
-import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
+import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
@@ -15,6 +14,9 @@ import { liveTasksOn } from "./users.ts";
 
 export type Replacement = Pick<VolumeRestore, "nodeId" | "services" | "volume">;
 
+/** When to check again, or how the restore ends. */
+export type RestoreStep = UnixMs | { readonly error: string };
+
 export function isRestoring({ phase }: VolumeRestore): boolean {
   return phase < Phase.COMPLETE;
 }
@@ -23,17 +25,32 @@ export function activeRestoreOf(tx: ReadTx, name: string): NormalizedVolumeResto
   return tx.volumeRestores.byVolume(name).find(isRestoring);
 }
 
-/** Says why no task with these volumes may start now. After the commit, the pending activation holds it back. */
+export function jobOf(
+  tx: ReadTx,
+  { id }: VolumeRestore,
+  kind: "activate" | "restore",
+): NormalizedVolumeJob | undefined {
+  return tx.volumeJobs.byOwner(id).find(({ work }) => work?.$case === kind);
+}
+
+/** Includes the restore itself. */
+export function groupOf(tx: ReadTx, restore: NormalizedVolumeRestore): readonly NormalizedVolumeRestore[] {
+  return restore.groupId === ""
+    ? [restore]
+    : tx.volumeRestores.all().filter((each) => each.groupId === restore.groupId);
+}
+
+/** Says why no task with these volumes may start now. */
 export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0) return undefined;
   const restore = task.spec.container.mounts
     .filter((mount) => storageKindOf(mount) === "local")
     .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
-    .find(({ phase }) => phase === Phase.DOWNLOADING);
+    .find(isRestoring);
   return restore && `it is waiting for the restore of volume ${restore.volume} on ${restore.hostname}`;
 }
 
-/** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not committed. */
+/** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not installed. */
 export function endRestore(
   tx: WriteTx,
   restore: NormalizedVolumeRestore,
@@ -48,23 +65,27 @@ export function whyNotReplaceable(
   tx: ReadTx,
   restore: Replacement & Pick<VolumeRestore, "overwrite">,
 ): string | undefined {
-  const { nodeId, overwrite, volume } = restore;
+  const { overwrite, volume } = restore;
   const replaced = replacedCopies(tx, restore);
   const shared = replaced.find((copy) => copy.shared);
   if (shared !== undefined)
     return `volume ${volume} on ${hostOf(tx, shared)} is shared storage: restore the backup to another volume with --as`;
-  const [task] = [...new Set([nodeId, ...replaced.map((copy) => copy.nodeId)])]
-    // The tasks of a node that is down cannot be stopped. With --overwrite, they lose their copy as in a failover.
-    .filter((id) => !isLost(tx, id))
-    .flatMap((id) => liveTasksOn(tx, { name: volume, nodeId: id }));
-  if (task !== undefined)
-    return `task ${taskName(task)} uses volume ${volume}: stop it with "tsswarm service scale ${task.serviceName}=0", or restore to another volume with --as`;
   const kept = overwrite ? undefined : replaced.find((copy) => mayHaveData(tx, copy));
   if (kept === undefined) return undefined;
   const host = hostOf(tx, kept);
   return !isLost(tx, kept.nodeId)
     ? `volume ${volume} has data on ${host}: add --overwrite to replace it, or restore to another volume with --as`
     : `volume ${volume} is on ${host}, which is down and may have newer data than the backup: bring ${host} back, remove it with "tsswarm node rm ${host}" if it is lost, or add --overwrite`;
+}
+
+/** Nothing can be stopped on a node that is down. With --overwrite, its containers lose their copy as in a failover. */
+export function affectedNodes(tx: ReadTx, restore: Replacement): readonly NormalizedNode[] {
+  const ids = new Set([restore, ...replacedCopies(tx, restore)].map(({ nodeId }) => nodeId));
+  return [...ids].filter((id) => !isLost(tx, id)).flatMap((id) => tx.nodes.get(id) ?? []);
+}
+
+export function tasksInTheWay(tx: ReadTx, restore: Replacement): readonly NormalizedTask[] {
+  return affectedNodes(tx, restore).flatMap(({ id }) => liveTasksOn(tx, { name: restore.volume, nodeId: id }));
 }
 
 /** A copy on another node that may have data, and that the services would no longer use. */

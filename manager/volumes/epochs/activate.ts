@@ -20,6 +20,8 @@ export interface ActivateOptions {
   /** The staged copy to install. The activate job names it from this transaction on. */
   readonly stagedId?: string;
   readonly overwrite?: boolean;
+  /** The lineage and epoch, if they follow from an earlier `plannedActivation`. */
+  readonly assigned?: Pick<VolumeActivation, "epoch" | "lineage">;
   /** Copies that this one replaces, besides the homes of `services`: the source of a move that no service uses. */
   readonly replaces?: readonly NormalizedVolumeCopy[];
 }
@@ -36,6 +38,11 @@ export function activateCopy(tx: WriteTx, copy: NormalizedVolumeCopy, options: A
   return activation;
 }
 
+/** What `activateCopy` would assign. No other operation may start on the volume until it is used or given up. */
+export function plannedActivation(tx: ReadTx, copy: NormalizedVolumeCopy, options: ActivateOptions): VolumeActivation {
+  return plan(tx, copy, options).activation;
+}
+
 /** The objects that `activateCopy` would write. */
 export function activationWrites(
   tx: ReadTx,
@@ -49,17 +56,17 @@ export function activationWrites(
 function plan(
   tx: ReadTx,
   copy: NormalizedVolumeCopy,
-  { now, overwrite = false, replaces = [], services, stagedId = "" }: ActivateOptions,
+  { assigned, now, overwrite = false, replaces = [], services, stagedId = "" }: ActivateOptions,
 ): { readonly activation: VolumeActivation; readonly copies: readonly NormalizedVolumeCopy[] } {
   const others = tx.volumes.byName(copy.name).filter(({ id }) => id !== copy.id);
   const previous = others.filter(
     ({ homeOf, id }) => replaces.some((each) => each.id === id) || homeOf.some((name) => services.includes(name)),
   );
   const known = [copy, ...others].map((each) => Math.max(epochOf(each), each.retirement?.epoch ?? 0));
-  const epoch = Math.max(Math.max(...known) + 1, Math.floor(now / 1_000));
+  const epoch = assigned?.epoch ?? Math.max(Math.max(...known) + 1, Math.floor(now / 1_000));
   // The data decides the lineage: a staged copy continues what it replaces, and an existing one continues itself.
   const heirs = stagedId === "" ? [copy, ...previous] : [...previous, copy];
-  const lineage = heirs.map(lineageOf).find((each) => each !== "") ?? `${copy.nodeId}${epoch}`;
+  const lineage = assigned?.lineage ?? heirs.map(lineageOf).find((each) => each !== "") ?? `${copy.nodeId}${epoch}`;
   const activation = { lineage, epoch, stagedId, overwrite };
   const replaced = others.filter(
     (other) => previous.includes(other) || (lineageOf(other) === lineage && isCurrent(other)),

@@ -69,7 +69,8 @@ export class EpochPass implements Pass {
     if (!tx.fits(run.limit, followed)) return "full";
     putCopies(tx, followed);
     for (const job of tx.volumeJobs.byVolume(name)) {
-      if (!isEpochJob(job) || tx.volumes.get(job.ownerId) !== undefined) continue;
+      if (!isEpochJob(job) || (tx.volumes.get(job.ownerId) ?? tx.volumeRestores.get(job.ownerId)) !== undefined)
+        continue;
       if (!tx.fits(run.limit, [job])) return "full";
       tx.volumeJobs.remove(job.id);
     }

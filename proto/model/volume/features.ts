@@ -25,6 +25,21 @@ export const VOLUME_PLACEMENT: Feature = {
   otherwise: "store",
 };
 
+/** It lasts only as long as a restore, and is used only once every manager supports it. */
+export const GUARDED_RESTORES: Feature = {
+  level: 4,
+  what: "reserving a volume for a restore",
+  fields: ["VolumeJob.work.reserve"],
+  otherwise: "store",
+};
+
+const RESTORE_OPTIONS: Feature = {
+  level: 4,
+  what: "volume restore with --stop, --all or --stack",
+  fields: ["VolumeRestore.stop", "VolumeRestore.groupId"],
+  otherwise: "refuse",
+};
+
 export const BACKUPS: Feature = {
   level: 3,
   what: "a backup destination or schedule",
@@ -94,6 +109,8 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_SUPPORT,
   PLUGINS,
   VOLUME_JOBS,
+  GUARDED_RESTORES,
+  RESTORE_OPTIONS,
   VOLUME_PLACEMENT,
   BACKUPS,
   CHECK_RESULTS,

@@ -63,12 +63,14 @@ export function addBackupCommands(command: Command, context: Context): void {
     .option("--as <string>", "Restore to a volume with this name")
     .option("--node <string>", "Node to restore on (default: the home, or one where its services can run)")
     .option("--overwrite", "Replace the volume's current data")
+    .option("--stop", "Stop the tasks that use the volume, and start them again afterwards")
     .addOption(
       new Option("--cancel", "Cancel the restore that is in progress").conflicts([
         "backup",
         "from",
         "node",
         "overwrite",
+        "stop",
       ]),
     )
     .option("-d, --detach", "Exit without waiting for the restore")

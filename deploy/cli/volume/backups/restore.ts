@@ -19,6 +19,7 @@ export interface RestoreOptions {
   readonly as?: string;
   readonly node?: string;
   readonly overwrite?: boolean;
+  readonly stop?: boolean;
   readonly cancel?: boolean;
   readonly detach?: boolean;
 }
@@ -41,6 +42,7 @@ export async function restore(context: Context, volume: string, options: Restore
     backupRef,
     destination,
     overwrite,
+    stop: options.stop,
     nodeRef: await nodeRef(context, options.node ?? ""),
   };
   const response = await withChosenBackup(context, (chosen) =>

@@ -31,7 +31,7 @@ test("a volume with data is replaced only with --overwrite, and never under a ta
   for (const flags of ["", " --overwrite", " --overwrite --node b"])
     await cluster.fails(
       `restore data${flags}`,
-      /task db\.1 uses volume data: stop it with "tsswarm service scale db=0"/,
+      /task db\.1 uses volume data: .* "tsswarm volume restore data --backup 00000001 (--node b )?--overwrite --stop"/,
     );
   await stopDb(cluster);
   for (const flags of ["", " --node b"])

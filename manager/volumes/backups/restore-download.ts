@@ -1,0 +1,49 @@
+// The first phase of a volume restore, which lasts until the backup is downloaded and nothing uses the volume.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { taskName } from "../../../proto/model/task/name.ts";
+import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { hasSucceeded, isFinished } from "../jobs.ts";
+import { failureOf, stallsAtMs } from "./jobs.ts";
+import { isReserved, reservationFailure } from "./restore-reservations.ts";
+import { type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
+
+export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
+  const own = checkOwn(tx, restore, now);
+  if (typeof own === "object") return own;
+  const group = groupOf(tx, restore);
+  const failed = group.find(({ error }) => error !== "");
+  if (failed !== undefined) return { error: `volume ${failed.volume} of the same task was not restored` };
+  const isReady = group.every((each) => each.phase !== Phase.DOWNLOADING || checkOwn(tx, each, now) === "ready");
+  return own === "ready" && !isReady ? Infinity : own;
+}
+
+function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
+  const { stop, volume } = restore;
+  const job = jobOf(tx, restore, "restore");
+  if (job === undefined) return { error: "it was interrupted: run it again" };
+  const waiting = whyNotInstalling(tx, restore);
+  // Once the download is done, only a wait of its own can time out. The rest of its group may take much longer.
+  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, hasSucceeded(job) ? 0 : now);
+  if (error !== undefined) return { error };
+  if (!hasSucceeded(job)) return stallsAtMs(job);
+  const [task] = stop ? [] : tasksInTheWay(tx, restore);
+  const refusal = task === undefined ? whyNotReplaceable(tx, restore) : `task ${taskName(task)} uses volume ${volume}`;
+  if (refusal !== undefined) return { error: refusal };
+  if (waiting === undefined) return "ready";
+  return now < stallsAtMs(job) ? stallsAtMs(job) : { error: `it timed out because ${waiting}` };
+}
+
+/** What a downloaded restore still waits for. */
+export function whyNotInstalling(tx: ReadTx, restore: NormalizedVolumeRestore): string | undefined {
+  const { nodeId, volume } = restore;
+  if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
+  const [task] = tasksInTheWay(tx, restore);
+  if (task !== undefined) return `task ${taskName(task)} has yet to stop`;
+  const isRead = tx.volumeJobs
+    .byVolume(volume)
+    .some((job) => job.work?.$case === "backup" && job.nodeId === nodeId && !isFinished(job));
+  return isRead ? `volume ${volume} is being backed up` : undefined;
+}

@@ -1,0 +1,32 @@
+// `volume restore --stop`. The tasks are replaced by ones that wait for the restore. No service changes, so however the
+// restore ends, there is nothing to put back.
+
+import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../../proto/gen/backups.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
+import type { WriteTx } from "../../store/tx.ts";
+import { isReserved, unreservedNodes } from "./restore-reservations.ts";
+import { groupOf, tasksInTheWay } from "./restores.ts";
+
+/** Nothing is stopped for a restore that a standalone container is about to fail. */
+export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
+  const isClear = (restore: VolumeRestore): boolean =>
+    restore.error === "" && unreservedNodes(tx, restore).length === 0 && isReserved(tx, restore);
+  return tx.volumeRestores
+    .all()
+    .filter((restore) => restore.stop && restore.phase === Phase.DOWNLOADING && groupOf(tx, restore).every(isClear))
+    .flatMap((restore) => tasksInTheWay(tx, restore));
+}
+
+/** Says why the task could not be stopped and started again. */
+export function whyNotStoppable(tx: WriteTx, task: NormalizedTask): string | undefined {
+  if (!tx.allows(GUARDED_RESTORES)) return "stop its service first, or upgrade every manager to use --stop";
+  if (restoreHoldOf(tx) !== undefined) return 'apply the restored state first, with "tsswarm system restore --apply"';
+  const node = tx.nodes.get(task.nodeId);
+  if (node === undefined || node.spec.availability === NodeSpec_Availability.ACTIVE) return undefined;
+  const host = nodeName(node);
+  return `it could not start on ${host} again, so run "tsswarm node update --availability active ${host}" first, or stop its service`;
+}
