@@ -41,6 +41,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "volume snapshots": [["Find the data that a failover left behind", "tsswarm volume snapshots data"]],
   "volume restore": [
     ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],
+    ["Put a running stack back to its newest backups", "tsswarm volume restore --stack shop --overwrite --stop"],
     ["Restore an older backup beside it", "tsswarm volume restore data --backup 4f2a91c0 --as data-old"],
   ],
   "route ca": [["Save the CA that clients must trust", "tsswarm route ca > internal-ca.pem"]],

@@ -45,6 +45,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listBackupStates: "view",
   listBackups: "deploy",
   restoreVolume: "deploy",
+  restoreVolumes: "deploy",
   cancelVolumeRestore: "deploy",
   watchBackup: "deploy",
   moveVolume: "admin",

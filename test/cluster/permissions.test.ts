@@ -22,7 +22,7 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
 const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
   planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
   dismissBackupAlerts,
-  startBackup, listBackups, restoreVolume, cancelVolumeRestore, watchBackup,
+  startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},

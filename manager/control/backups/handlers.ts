@@ -6,13 +6,17 @@ import { addDestination, listDestinations, removeDestination, updateDestination 
 import { dismissAlerts } from "./dismiss.ts";
 import { listBackupStates, listBackups } from "./list.ts";
 import { maintainDestination } from "./maintenance/handler.ts";
+import { restoreVolumes } from "./restore-many.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
 import { setSchedule } from "./schedule.ts";
 import { startBackup } from "./start.ts";
 import type { BackupDeps } from "./types.ts";
 import { watchBackup } from "./watch.ts";
 
-type BackupMethod = Extract<keyof ClusterControl, `${string}Backup${string}` | "cancelVolumeRestore" | "restoreVolume">;
+type BackupMethod = Extract<
+  keyof ClusterControl,
+  `${string}Backup${string}` | "cancelVolumeRestore" | "restoreVolume" | "restoreVolumes"
+>;
 
 export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMethod> {
   const { clock, store } = deps;
@@ -30,6 +34,7 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
       yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
+    restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
   };

@@ -25,14 +25,31 @@ type OwnMethod =
   | "dismissBackupAlerts"
   | "listBackups"
   | "restoreVolume"
+  | "restoreVolumes"
   | "startBackup"
   | "watchBackup";
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
 export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<ClusterControl, OwnMethod> {
   const handlers = backupHandlers({ ...deps, backupAccess: accessOf(user) });
-  const { cancelVolumeRestore, dismissBackupAlerts, listBackups, restoreVolume, startBackup, watchBackup } = handlers;
-  return { cancelVolumeRestore, dismissBackupAlerts, listBackups, restoreVolume, startBackup, watchBackup };
+  const {
+    cancelVolumeRestore,
+    dismissBackupAlerts,
+    listBackups,
+    restoreVolume,
+    restoreVolumes,
+    startBackup,
+    watchBackup,
+  } = handlers;
+  return {
+    cancelVolumeRestore,
+    dismissBackupAlerts,
+    listBackups,
+    restoreVolume,
+    restoreVolumes,
+    startBackup,
+    watchBackup,
+  };
 }
 
 /** A deployer can keep any schedule that an admin set. */

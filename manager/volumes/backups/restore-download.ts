@@ -2,8 +2,9 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
-import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
+import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
 import { failureOf, stallsAtMs } from "./jobs.ts";
@@ -25,15 +26,22 @@ function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): Re
   const job = jobOf(tx, restore, "restore");
   if (job === undefined) return { error: "it was interrupted: run it again" };
   const waiting = whyNotInstalling(tx, restore);
-  // Once the download is done, only a wait of its own can time out. The rest of its group may take much longer.
-  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, hasSucceeded(job) ? 0 : now);
+  // A download that is done cannot stall, and one that waits for its turn is limited by those before it.
+  const mayStall = !hasSucceeded(job) && !isQueued(tx, job);
+  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, mayStall ? now : 0);
   if (error !== undefined) return { error };
-  if (!hasSucceeded(job)) return stallsAtMs(job);
+  if (!hasSucceeded(job)) return mayStall ? stallsAtMs(job) : Infinity;
   const [task] = stop ? [] : tasksInTheWay(tx, restore);
   const refusal = task === undefined ? whyNotReplaceable(tx, restore) : `task ${taskName(task)} uses volume ${volume}`;
   if (refusal !== undefined) return { error: refusal };
   if (waiting === undefined) return "ready";
   return now < stallsAtMs(job) ? stallsAtMs(job) : { error: `it timed out because ${waiting}` };
+}
+
+function isQueued(tx: ReadTx, { nodeId, status }: NormalizedVolumeJob): boolean {
+  const { PENDING, RUNNING } = VolumeJobStatus_State;
+  const downloads = tx.volumeJobs.byNode(nodeId).filter(({ work }) => work?.$case === "restore");
+  return status.state === PENDING && downloads.some((each) => each.status.state === RUNNING);
 }
 
 /** What a downloaded restore still waits for. */

@@ -91,6 +91,11 @@ function advance(tx: WriteTx, installation: Installation): UnixMs {
     return now;
   }
   if (now < restore.phaseAtMs + ENDED_MS) return restore.phaseAtMs + ENDED_MS;
+  // A command that restores many volumes reads the results one after another.
+  const earlierOnes = tx.volumeRestores.all().filter(({ meta }) => meta.createdAtMs <= restore.meta.createdAtMs);
+  if (earlierOnes.some(isRestoring)) return Infinity;
+  const expiresAtMs = Math.max(...earlierOnes.map(({ phaseAtMs }) => phaseAtMs)) + ENDED_MS;
+  if (now < expiresAtMs) return expiresAtMs;
   tx.volumeRestores.remove(restore.id);
   return Infinity;
 }

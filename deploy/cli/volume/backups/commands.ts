@@ -9,6 +9,7 @@ import { addDestinationCommands } from "./destination.ts";
 import { type BackupListOptions, listBackups } from "./list.ts";
 import { type RestoreOptions, restore } from "./restore.ts";
 
+const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
 const PERIODS = { hourly: "hours", daily: "days", weekly: "weeks", monthly: "months", yearly: "years" };
 
 export function addBackupCommands(command: Command, context: Context): void {
@@ -57,7 +58,9 @@ export function addBackupCommands(command: Command, context: Context): void {
   command
     .command("restore")
     .description("Restore a volume from a backup")
-    .argument("<volume>")
+    .argument("[volume]")
+    .addOption(new Option("--all", "Restore every volume that has a backup").conflicts(FOR_ONE_VOLUME))
+    .addOption(new Option("--stack <string>", "Restore the volumes of this stack").conflicts(FOR_ONE_VOLUME))
     .option("--backup <string>", "ID of the backup (default: the newest)")
     .option("--from <string>", "Backup destination (default: any)")
     .option("--as <string>", "Restore to a volume with this name")
@@ -74,7 +77,7 @@ export function addBackupCommands(command: Command, context: Context): void {
       ]),
     )
     .option("-d, --detach", "Exit without waiting for the restore")
-    .action((name: string, options: RestoreOptions) => restore(context, name, options));
+    .action((name: string | undefined, options: RestoreOptions) => restore(context, name, options));
 
   addDestinationCommands(command.command("destination").description("Manage backup destinations"), context);
 }

@@ -117,6 +117,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listBackupStates: { destination: "" },
   listBackups: { destination: "" },
   restoreVolume: { volume: "data", backupRef: "", destination: "", target: "", nodeRef: "", overwrite: false },
+  restoreVolumes: { stack: "", destination: "", overwrite: false, stop: false },
   cancelVolumeRestore: { ref: "data" },
   watchBackup: { ref: "backupState" },
   createNetwork: { spec: NetworkSpec.create({ name: "app" }) },
