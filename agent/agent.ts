@@ -221,7 +221,7 @@ export class Agent {
    * Leaves the cluster: drains traffic, ends the session, stops and removes all tasks, and notifies the managers. `run`
    * then stays idle.
    */
-  async leave(signal: AbortSignal): Promise<void> {
+  async leave(signal: AbortSignal): Promise<readonly string[]> {
     const { clock, dial, logger } = this.#options;
     const near = this.#connection.kind === "connected" ? [this.#connection.manager] : [];
     // Drain while the session is still open, because tasks can take a long time to stop.
@@ -230,7 +230,7 @@ export class Agent {
     await this.#worker.removeAll(signal);
     this.#options.logins?.take({ complete: true, updated: [], removed: [] });
     // Notify last: the managers replace the tasks immediately, and no task may run twice.
-    await notifyLeave({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
+    return notifyLeave({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
   }
 
   /**

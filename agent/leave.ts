@@ -12,7 +12,10 @@ import type { Client } from "../proto/rpc/methods.ts";
 const REPLY_TIMEOUT_MS = 2_000;
 const TOTAL_TIMEOUT_MS = 5_000;
 
-/** Tries the managers (host:port) in turn until one records the leave. Rejects only with the signal's reason. */
+/**
+ * Tries the managers (host:port) in turn until one records the leave, and returns its warnings. Rejects only with the
+ * signal's reason.
+ */
 export async function notifyLeave(
   options: {
     readonly dial: (address: string) => { readonly client: Client<typeof DispatcherService>; close(): void };
@@ -21,7 +24,7 @@ export async function notifyLeave(
     readonly logger: Logger;
   },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly string[]> {
   const { clock, dial, logger, managers } = options;
   const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   for (const address of managers) {
@@ -32,8 +35,8 @@ export async function notifyLeave(
       link = dial(address);
       const { client } = link;
       const bound = { clock, ms, what: `notifying ${address} that this node is leaving`, parent: signal };
-      await withDeadline(bound, (until) => client.leave({}, { signal: until }));
-      return;
+      const { warnings } = await withDeadline(bound, (until) => client.leave({}, { signal: until }));
+      return warnings;
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof AssertionError) throw error;
@@ -46,4 +49,5 @@ export async function notifyLeave(
     }
   }
   logger.warn("no manager was notified that this node is leaving; it will be marked down after missed heartbeats");
+  return [];
 }

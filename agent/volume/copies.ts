@@ -215,9 +215,7 @@ export class LocalCopies implements VolumeCopies {
   async #activateExisting(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
     const volume = this.#catalog.get(name);
     if (volume === undefined)
-      throw preconditionError(
-        `volume ${name} is missing from this node: restore ${this.#catalog.path(name)}, or choose another copy with "tsswarm volume use"`,
-      );
+      throw preconditionError(`volume ${name} is missing from this node: restore ${this.#catalog.path(name)}`);
     checkCopyable(volume.record);
     await (await this.#catalog.backends.of(volume.record)).activate?.(volume, signal);
     await this.#forgetRemoval(name);
@@ -227,9 +225,7 @@ export class LocalCopies implements VolumeCopies {
   async #activateInPlace(name: string, copy: CopyState, signal: AbortSignal): Promise<void> {
     const record = this.#catalog.get(name)?.record;
     if (record !== undefined && !isSpare(record))
-      throw preconditionError(
-        `the replica that received volume ${name} was removed from this node; choose another copy with "tsswarm volume use"`,
-      );
+      throw preconditionError(`the replica that received volume ${name} was removed from this node`);
     await this.#activateExisting(name, copy, signal);
   }
 

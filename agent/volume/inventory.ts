@@ -3,6 +3,7 @@
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { NodeVolume, type VolumeDisk, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
@@ -47,6 +48,7 @@ export class VolumeInventory {
         hasData: record !== undefined && this.#filled.has(record),
         shared: record !== undefined && isExternal(record),
         ...(record === undefined ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
+        ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
       };
     });

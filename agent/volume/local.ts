@@ -297,7 +297,7 @@ export class LocalVolumes {
     this.changed.raise();
     throw new SwarmError(
       "FailedPrecondition",
-      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
+      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume ls --cluster" on a manager for the other remedies`,
     );
   }
 

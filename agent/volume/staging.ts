@@ -121,7 +121,7 @@ export class StagedCopies implements VolumeStaging {
       if (record === "damaged" || record.name !== of.name || !(await this.isComplete(of.id)))
         throw new SwarmError(
           "FailedPrecondition",
-          `the received copy of volume ${of.name} is missing or incomplete on this node; choose a copy with "tsswarm volume use", or restore a backup`,
+          `the received copy of volume ${of.name} is missing or incomplete on this node`,
         );
       await use({ record, path, inPlace: (await readFile(join(path, COMPLETE), "utf8")) === IN_PLACE });
     });

@@ -6,6 +6,7 @@ import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { sanitizeOutput, sanitizeText } from "../../proto/base/sanitize.ts";
 import type { PlanServiceResponse } from "../../proto/gen/control.ts";
 import type { PlannedStep } from "../../proto/gen/stacks.ts";
+import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import type { Files } from "../docker/compose/read-context.ts";
 import type { DaemonClient } from "./client/client.ts";
 import type { Target } from "./contexts/selection.ts";
@@ -62,7 +63,7 @@ export function warn(context: Context, text: string): void {
 }
 
 /** Formats an error for the user, with a prefix if the daemon reported it. */
-export function failureText(error: unknown): string {
+export function failureText(error: unknown, nowMs: number = Date.now()): string {
   const isDaemons = isSwarmError(error) && error.details["from"] === "daemon";
-  return `${isDaemons ? "Error response from daemon: " : ""}${sanitizeText(errorText(error))}`;
+  return `${isDaemons ? "Error response from daemon: " : ""}${sanitizeText(withBackupAges(errorText(error), nowMs))}`;
 }

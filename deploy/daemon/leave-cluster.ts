@@ -25,7 +25,11 @@ interface Leaving {
 }
 
 /** Stops this node's tasks and deletes its cluster state. Throws FailedPrecondition for a manager without `force`. */
-export async function leaveCluster(context: LeaveContext, node: Leaving, signal: AbortSignal): Promise<void> {
+export async function leaveCluster(
+  context: LeaveContext,
+  node: Leaving,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
   const { components, logger } = context;
   const { agent, force, manager } = node;
   if (node.isLocked && !force)
@@ -38,9 +42,10 @@ export async function leaveCluster(context: LeaveContext, node: Leaving, signal:
   }
   await agent?.drainRoutes(signal);
   const until = AbortSignal.any([signal, AbortSignal.timeout(LEAVE_MS)]);
-  await agent?.leave(until).catch((error: unknown) => {
+  const warnings = await agent?.leave(until).catch((error: unknown) => {
     if (!force) throw error;
     logger.error("failed to stop some tasks", { error: errorText(error) });
+    return [];
   });
   await node.close();
   await components.router.stop({ remove: true }, until);
@@ -48,6 +53,7 @@ export async function leaveCluster(context: LeaveContext, node: Leaving, signal:
   await components.volumes.reconcile(new Set(), until);
   await components.redis.close();
   await forgetCluster(context);
+  return warnings ?? [];
 }
 
 /** Close the membership first. */

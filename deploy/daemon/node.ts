@@ -271,7 +271,7 @@ export class SwarmNode {
   }
 
   /** Stops this node's tasks and deletes its cluster state. */
-  leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
+  leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<readonly string[]> {
     return this.#exclusively(async () => {
       const membership = this.#membership;
       const { options, logger } = this.#options;
@@ -279,7 +279,7 @@ export class SwarmNode {
         throw new SwarmError("FailedPrecondition", "This node is not part of a swarm");
       }
       const parts = { agent: this.#agent, manager: membership?.manager, close: () => this.close() };
-      await leaveCluster(
+      const warnings = await leaveCluster(
         this.#options,
         { ...parts, force: request.force, isLocked: this.#locked !== undefined },
         signal,
@@ -288,6 +288,7 @@ export class SwarmNode {
       await this.#stopOrphans(signal);
       this.#startError = "";
       logger.info("this node has left its cluster");
+      return warnings;
     });
   }
 

@@ -14,7 +14,7 @@ import { CHECKS, type Check, affectedObjects } from "./detect.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
 const RESOLVE_DELAY_MS = 60_000;
-const REASON_LENGTH_MAX = 300;
+const REASON_LENGTH_MAX = 1_000;
 
 export class AlertPass implements Pass {
   readonly name = "alerts";

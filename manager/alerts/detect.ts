@@ -29,6 +29,7 @@ import { deploymentOf } from "../control/stack/deployments.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { lostHomes } from "../volumes/remedies/lost-homes.ts";
 
 export interface Check {
   readonly event: AlertEvent;
@@ -42,7 +43,7 @@ export interface Check {
 }
 
 export const CHECKS: readonly Check[] = [
-  { event: "node-down", objectType: "node", find: (view, id) => nodeDown(view.nodes.get(id)) },
+  { event: "node-down", objectType: "node", find: nodeDownWithHomes },
   { event: "disk", objectType: "node", find: (view, id) => diskFull(view.nodes.get(id)) },
   {
     event: "crash-loop",
@@ -101,6 +102,13 @@ export const CHECKS: readonly Check[] = [
     find: (view, name) => moveFailed(name, view.volumes.byName(name).length === 0 ? [] : view.volumeMoves.all()),
   },
 ];
+
+function nodeDownWithHomes(view: ReadTx, id: string): Finding {
+  const finding = nodeDown(view.nodes.get(id));
+  if (typeof finding === "string") return finding;
+  const reasons = [finding.reason, ...lostHomes(view, view.volumes.byNode(id), 1)];
+  return { ...finding, reason: reasons.filter((reason) => reason !== "").join("; ") };
+}
 
 function volumeNamed(view: ReadTx, name: string): NamedVolume {
   const copies = view.volumes.byName(name);

@@ -7,6 +7,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { Alert, WebhookMessage } from "../../proto/gen/alerts.ts";
 import { signingKey } from "../../proto/model/monitoring/webhook.ts";
+import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface AlertNotification {
@@ -40,7 +41,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
 
 export function messageBody(view: ReadTx, { alerts, atMs, event, status }: AlertNotification): string {
   const lines = alerts.slice(0, LINES_MAX).map(({ objectName, objectType, reason }) => {
-    const why = status === "firing" && reason !== "" ? `: ${quoted(reason)}` : "";
+    const why = status === "firing" && reason !== "" ? `: ${quoted(withBackupAges(reason, atMs))}` : "";
     return `[${status.toUpperCase()}] ${objectType} ${quoted(objectName)} ${PHRASES[event]?.[status] ?? event}${why}`;
   });
   if (alerts.length > LINES_MAX) lines.push(`and ${alerts.length - LINES_MAX} more`);

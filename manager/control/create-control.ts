@@ -48,6 +48,7 @@ import { failoverProgress } from "./volumes/failover/progress.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
+import { cancelOperation, pendingOperations } from "./volumes/operations.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
@@ -123,6 +124,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
     failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
     getFailover: asHandler((request) => failoverProgress(store.view(), request)),
+    listVolumeOperations: asHandler(() => ({ operations: pendingOperations(store.view()) })),
+    cancelVolumeOperation: (request) => store.update((tx) => cancelOperation(tx, request)),
     moveVolume: (request, { signal }) => moveVolume(deps, request, signal),
     cancelVolumeMove: (request) => store.update((tx) => cancelVolumeMove(tx, request)),
 

@@ -26,6 +26,7 @@ import { TaskState } from "../../proto/model/task/state.ts";
 import { checkReport } from "../routing/check-report.ts";
 import type { StoreCommit } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { lostHomes } from "../volumes/remedies/lost-homes.ts";
 import { AssignmentSet } from "./assignment-set.ts";
 import { detachContainer } from "./network/attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
@@ -136,7 +137,8 @@ export class Dispatcher {
         await this.#life.left(id);
         await this.#restoreReports.left(id);
         for (const each of options.store.view().attachments.byNode(id)) await detachContainer(options.store, each);
-        return {};
+        const view = options.store.view();
+        return { warnings: lostHomes(view, view.volumes.byNode(id)) };
       },
     };
     this.networkHandlers = networkHandlers({

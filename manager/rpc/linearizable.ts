@@ -39,6 +39,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getNode",
   "listJoinTokens",
   "listClusterVolumes",
+  "listVolumeOperations",
   "listBackupDestinations",
   "listBackupStates",
   "listBackups",

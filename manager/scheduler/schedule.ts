@@ -31,6 +31,8 @@ const PLACING_KINDS: ReadonlySet<string> = new Set([
   "volume",
   "volumeMove",
   "volumeRestore",
+  // The advice for a lost volume names its last backup.
+  "backupState",
   "cluster",
 ]);
 

@@ -30,6 +30,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   updateNode: "admin",
   removeNode: "admin",
   listClusterVolumes: "view",
+  listVolumeOperations: "view",
+  cancelVolumeOperation: "admin",
   useVolume: "admin",
   forgetVolume: "admin",
   failoverVolume: "admin",

@@ -12,6 +12,7 @@ import type {
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { isAdmitted } from "./admission.ts";
 import { copyOn, withHome } from "./copies.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
 import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
@@ -44,7 +45,11 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const volumes = { required: required.map(({ name }) => name), warning, movesHome: moved.length > 0 };
   return {
     volumes: required.length > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
-    copies: first.flatMap((use) => withHome(tx, here(use), [service.spec.name])),
+    // The others become homes when the task has started.
+    copies: first
+      .map(here)
+      .filter((copy) => isAdmitted(tx, service, copy))
+      .flatMap((copy) => withHome(tx, copy, [service.spec.name])),
   };
 }
 

@@ -22,7 +22,7 @@ export function copyOn(tx: ReadTx, node: NormalizedNode, name: string): Normaliz
   return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeName(node) }));
 }
 
-export function hostOf(tx: ReadTx, { hostname, nodeId }: NormalizedVolumeCopy): string {
+export function hostOf(tx: ReadTx, { hostname, nodeId }: Pick<NormalizedVolumeCopy, "hostname" | "nodeId">): string {
   const node = tx.nodes.get(nodeId);
   return node === undefined ? hostname : nodeName(node);
 }

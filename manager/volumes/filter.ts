@@ -16,7 +16,9 @@ import { awaitedRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
-import { cannotTake, nodesOf, obstacleFor, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
+import { choices } from "./remedies/options.ts";
+import { adviceText, removal } from "./remedies/remedies.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
@@ -113,7 +115,7 @@ function onlyWithData(
     if (unmet !== undefined) return `volume ${unmet.name} has its data on ${nodesOf(tx, unmet.copies)}`;
     const stale = staleCopyOn(tx, uses, node.id);
     if (stale === undefined) return undefined;
-    return `volume ${stale.name} on ${nodeName(node)} is a stale copy: remove it there with "tsswarm volume rm ${stale.name}", or choose it with ${useCommand(stale.name)}`;
+    return `volume ${stale.name} on ${nodeName(node)} is a stale copy: ${adviceText([...choices(tx, [stale]), removal(tx, stale)])}`;
   };
   const isRight = (load: NodeLoad): boolean =>
     satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;
@@ -131,9 +133,7 @@ function onlyWithData(
   return {
     ...(requirements.length === 0 ? preferred(question, uses, isRight) : only(isRight)),
     refusals: (load) =>
-      [rejectionOf(load) ?? []]
-        .flat()
-        .map((message) => ({ message, remedy: `choose a copy with ${useCommand("NAME")}` })),
+      [rejectionOf(load) ?? []].flat().map((message) => ({ message, remedy: "use the node that has the data" })),
     obstacle,
   };
 }

@@ -20,8 +20,10 @@ import { ROUTES } from "../../proto/model/routes/features.ts";
 import { NodeLoad } from "../placement/node-load.ts";
 import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { hostOf } from "./copies.ts";
+import { copyOn, hostOf } from "./copies.ts";
 import { drainFailureOf, followsMove } from "./moves/holds.ts";
+import { choices, moves } from "./remedies/options.ts";
+import { adviceFor, adviceText, explainLost } from "./remedies/remedies.ts";
 import { hasReplicas } from "./replicas/desired.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";
@@ -61,7 +63,7 @@ export function obstacleOf(
 ): string | undefined {
   const ambiguous = requirements.find(({ isAmbiguous }) => isAmbiguous);
   if (ambiguous !== undefined)
-    return `volume ${ambiguous.name} has data on ${nodesOf(tx, ambiguous.copies)}: choose the right copy with ${useCommand(ambiguous.name)}`;
+    return `volume ${ambiguous.name} has data on ${nodesOf(tx, ambiguous.copies)}: ${adviceText(choices(tx, ambiguous.copies))}`;
   const isUsable = (copy: NormalizedVolumeCopy): boolean => troubleOf(tx, service, copy) === undefined;
   for (const { copies } of requirements)
     if (!copies.some(isUsable)) return copies.map((copy) => troubleOf(tx, service, copy)).at(0);
@@ -69,33 +71,38 @@ export function obstacleOf(
   if (first === undefined || first.copies.some((copy) => isUsable(copy) && satisfies(requirements, copy.nodeId)))
     return undefined;
   const locations = requirements.map(({ copies, name }) => `volume ${name} is on ${nodesOf(tx, copies)}`);
-  return `${locations.join(" and ")}, but the task needs them on one node: copy one over and choose it with ${useCommand("NAME")}`;
+  const beside = first.copies
+    .filter(isUsable)
+    .flatMap(({ nodeId }) => tx.nodes.get(nodeId) ?? [])
+    .slice(0, 1);
+  const [apart] = requirements.find((each) => !satisfies([each], beside[0]?.id ?? ""))?.copies ?? [];
+  const remedies =
+    apart === undefined
+      ? []
+      : [
+          ...moves(tx, apart, beside),
+          ...choices(
+            tx,
+            beside.map((node) => copyOn(tx, node, apart.name)),
+          ),
+        ];
+  return `${locations.join(" and ")}, but the task needs them on one node: ${adviceText(remedies)}`;
 }
 
 function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): string | undefined {
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
-  const forget = `start on an empty volume with "tsswarm volume forget ${copy.name}"`;
-  const move = `move it with "tsswarm volume move ${copy.name} NODE"`;
-  const leave = `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
-  const use = hasReplicas(tx, service)
-    ? `promote a replica with "tsswarm volume failover ${copy.name}"`
-    : `choose another copy with ${useCommand(copy.name)}`;
-  const others = hasReplicas(tx, service) ? `or ${use}` : `${use}, or ${leave}`;
   const where = `volume ${copy.name} is on ${host}`;
-  if (node === undefined) return `${where}, which was removed from the cluster: ${use}, or ${forget}`;
-  if (node.status.state === NodeStatus_State.DOWN)
-    return `${where}, which is down: bring ${host} back, ${use}, or ${forget}`;
-  if (copy.missing) return `volume ${copy.name} is missing on ${host}: restore it there, ${use}, or ${forget}`;
+  const lost = explainLost(tx, copy, { service });
+  if (node === undefined || lost !== undefined) return lost;
   if (node.spec.availability !== NodeSpec_Availability.ACTIVE) {
     const failure = drainFailureOf(tx, node, copy.name);
     if (failure !== undefined) return `${where}, which is drained, and could not be moved: ${failure}`;
     const isDrained = node.spec.availability === NodeSpec_Availability.DRAIN;
-    const byDrain = `move it with "tsswarm node drain --move-volumes ${host}"`;
-    return `${where}, which is ${isDrained ? "drained" : "paused"}: run "tsswarm node update --availability active ${host}", ${isDrained ? byDrain : move}, ${others}`;
+    return `${where}, which is ${isDrained ? "drained" : "paused"}: ${adviceFor(tx, copy, { service })}`;
   }
   if (!meetsPlacement(node, service.spec.task.placement))
-    return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${move}, ${others}`;
+    return `${where}, which the service's constraints exclude: ${adviceFor(tx, copy, { service })}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
   const rejection = rejectionWhenEmpty(tx, node, service);
   return rejection === undefined ? undefined : `${where}, ${cannotTake(rejection)}`;
@@ -121,10 +128,6 @@ function rejectionWhenEmpty(
 
 export function cannotTake({ remedy, message }: Rejection): string {
   return `which cannot take the task (${message}): ${remedy}`;
-}
-
-export function useCommand(name: string): string {
-  return `"tsswarm volume use ${name} NODE"`;
 }
 
 /** "w1, w2" */

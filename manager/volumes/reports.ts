@@ -5,6 +5,7 @@ import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
+import { VOLUME_STACK_LABEL } from "../../proto/model/volume/features.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
@@ -14,6 +15,7 @@ import { withReportedOrigin } from "./origin.ts";
 const CHANGES_MAX = 190;
 /** The limit per node: its volumes, plus as many missing ones. */
 const RECORDS_MAX = 2 * VOLUMES_MAX;
+const STACK_LENGTH_MAX = 255;
 
 /** Returns a page's reports, plus an absent report for each recorded volume that a complete page omits. */
 export function withAbsent(
@@ -64,7 +66,10 @@ function storeReport(
     if (!tx.fits(CHANGES_MAX, [other])) return false;
     putCopies(tx, [other]);
   }
-  const after = report.present ? present(report.removed ? blank(copy) : copy, report) : absent(copy, report);
+  const stack = tx.allows(VOLUME_STACK_LABEL) ? report.stack?.slice(0, STACK_LENGTH_MAX) : undefined;
+  const after = report.present
+    ? present(report.removed ? blank(copy) : copy, { ...report, stack })
+    : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
   if (next === undefined ? !isStored : isStored && isSame(next, copy)) return true;
@@ -85,7 +90,7 @@ function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
   return awaitsActivation(copy) && copy.activation?.stagedId !== "";
 }
 
-function present(copy: NormalizedVolumeCopy, { disk, hasData, shared }: VolumeReport): NormalizedVolumeCopy {
+function present(copy: NormalizedVolumeCopy, { disk, hasData, shared, stack }: VolumeReport): NormalizedVolumeCopy {
   if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
   // An empty volume recreated under the same name is not the lost one.
   const isRecreated = (disk?.epoch ?? 0) === 0 && (copy.disk?.epoch ?? 0) > 0;
@@ -105,6 +110,7 @@ function present(copy: NormalizedVolumeCopy, { disk, hasData, shared }: VolumeRe
     missing,
     reported: true,
     shared,
+    stack,
   };
 }
 
@@ -118,7 +124,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 }
 
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
-  const flags = ["hasData", "missing", "reported", "shared", "stale", "origin", "createdAtMs"] as const;
+  const flags = ["hasData", "missing", "reported", "shared", "stack", "stale", "origin", "createdAtMs"] as const;
   const epochs = ["disk", "activation", "retirement"] as const;
   if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);

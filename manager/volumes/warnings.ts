@@ -16,9 +16,10 @@ import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { hostOf, isHome } from "./copies.ts";
-import { nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
-import { hasReplicas } from "./replicas/desired.ts";
+import { copyOn, hostOf, isHome } from "./copies.ts";
+import { nodesOf, obstacleOf, waitsForVolumes } from "./obstacle.ts";
+import { choices, nodeArgument } from "./remedies/options.ts";
+import { adviceFor, adviceText } from "./remedies/remedies.ts";
 import { sizedWarnings } from "./replicas/warnings.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
 import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
@@ -64,7 +65,7 @@ function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): read
     const homes = view.volumes.byName(use.name).filter(isHome);
     const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
     return [
-      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints and run ${useCommand(use.name)}`,
+      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
     ];
   });
 }
@@ -102,7 +103,7 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))
     return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
-  const stays = `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: move the data with "tsswarm node drain --move-volumes ${host}"`;
-  if (hasReplicas(view, service)) return `${stays}, or stop it with "tsswarm node drain --force ${host}"`;
-  return `${stays}, stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  const copy = copyOn(view, node, names[0] ?? "");
+  const advice = adviceFor(view, copy, { service, isDraining: true });
+  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: ${advice}. To stop it, run "tsswarm node drain --force ${nodeArgument(view, copy)}"`;
 }

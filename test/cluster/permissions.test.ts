@@ -13,6 +13,7 @@ import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
 const words = (text: string): string[] => text.split(/,\s+/);
 
 const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser, listNodes, getNode,
+  listVolumeOperations,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
   getTask, listBackupStates, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
   getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,

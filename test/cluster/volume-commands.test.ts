@@ -123,7 +123,7 @@ test("a node rejects a task whose data is gone before the leader knows", async (
   const rejected = await lab.until((view) =>
     view.tasks("db").find(({ status }) => status.state === TaskState.REJECTED),
   );
-  assert.match(rejected.status.error, /volume data .* is missing from this node: .*"tsswarm volume forget data"/);
+  assert.match(rejected.status.error, /volume data .* is missing from this node: .*"tsswarm volume ls --cluster"/);
   renameSync(`${data}.away`, data);
   await untilRows("w2", "xx");
 });
@@ -131,7 +131,10 @@ test("a node rejects a task whose data is gone before the leader knows", async (
 test("node rm warns about a home, which stays until another copy is chosen", async () => {
   await lab.powerOff("w2");
   const removed = await lab.tsswarm("m1", ["node", "rm", "--force", "w2"]);
-  assert.match(removed.stderr, /^WARNING: node w2 is the home of volume data \(db\)\./);
+  assert.match(
+    removed.stderr,
+    /^WARNING: db cannot reach its data, because volume data is on w2, which was removed.*"tsswarm volume use data w1"/,
+  );
   await untilCopies("w1 stale", "w2 node removed");
   const before = readFileSync(rowsFile("w1"), "utf8");
   await lab.run("volume", "use", "data", "w1");

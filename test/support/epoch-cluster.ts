@@ -34,6 +34,8 @@ export const replicated = (source: string, options: Readonly<Record<string, stri
 export class EpochCluster extends VolumeCluster {
   /** By "<node>.<name>". */
   readonly disks: Map<string, VolumeDisk> = new Map();
+  /** The stack label that nodes report for each volume name. Without one, they behave like 0.3.0. */
+  readonly stacks: Map<string, string> = new Map();
   /** The error with which each node fails its jobs. */
   readonly broken: Map<string, string> = new Map();
   /** Nodes that neither run jobs nor report volumes. */
@@ -109,6 +111,7 @@ export class EpochCluster extends VolumeCluster {
         present: true,
         hasData: disk.state !== REPLICA || disk.replicatedAtMs > 0,
         shared: false,
+        stack: this.stacks.get(id.slice(nodeId.length + 1)),
         disk: disk.state === ACTIVE && disk.epoch + disk.capacityBytes === 0 ? undefined : disk,
       }));
     const complete = { after: "", through: "" };

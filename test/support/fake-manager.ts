@@ -100,7 +100,7 @@ export class FakeManager {
       this.onFarewell();
       if (this.down !== undefined) return Promise.reject(this.down);
       this.farewells += 1;
-      return Promise.resolve({});
+      return Promise.resolve({ warnings: [] });
     },
   };
 

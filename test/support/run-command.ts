@@ -68,7 +68,7 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   try {
     await program.parseAsync(readCommandLine(program, words).argv, { from: "user" });
   } catch (error) {
-    stderr.write(`${failureText(error)}\n`);
+    stderr.write(`${failureText(error, context.now())}\n`);
     code = 1;
   }
   api?.close();

@@ -125,7 +125,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   );
   assert.equal(waiting.nodeId, "");
   const failed = await lab.tsswarm("m1", ["volume", "backup", "shop_data"]);
-  assert.match(failed.stderr, /restore it with/, "there is no empty volume to back up");
+  assert.match(failed.stderr, /"tsswarm volume (restore|backups) /, "there is no empty volume to back up");
 
   await follow("Restore the volumes");
   assert.deepEqual([...steps.keys()], [], "every command of the guide has run");

@@ -15,6 +15,7 @@ import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { imageWithDigest, shortImageName } from "../../../proto/model/image/service-image.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
@@ -70,7 +71,7 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
   if (options.quiet !== true && options.trunc !== false)
     for (const note of volumeNotes(sorted, (task) => volumeErrorOf(task) ?? volumeWarningOf(task)))
-      warn(context, `WARNING: ${note}`);
+      warn(context, `WARNING: ${withBackupAges(note, context.now())}`);
   const services = new Set(tasks.map(({ serviceId }) => serviceId));
   if (options.quiet !== true)
     warnOfPortConflicts(

@@ -7,6 +7,7 @@ import { shortList } from "../../../proto/base/short-list.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
@@ -34,7 +35,7 @@ export async function followDeployment(context: Context, request: StackRequest, 
   const isChange = steps.some(({ action }) => action !== Action.KEEP);
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
-    warn(context, failureText(deployment));
+    warn(context, withBackupAges(failureText(deployment), context.now()));
     context.exit(1);
     return;
   }
@@ -76,7 +77,7 @@ export async function showSteps(
       onResponse();
       for (const step of steps) {
         const lines = detach ? actionLines(step) : stepLines(step, { before: known.get(step.id), quiet });
-        for (const line of lines) print(context, sanitizeText(line));
+        for (const line of lines) print(context, sanitizeText(withBackupAges(line, context.now())));
         known.set(step.id, step);
       }
       if (deployment === undefined) continue;

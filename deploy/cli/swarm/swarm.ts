@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { warnAfterForcedInit } from "../user/unconfirmed.ts";
 import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
@@ -209,7 +210,8 @@ export function addSwarm(command: Command, context: Context): void {
     .option("-f, --force", "Force this node to leave the cluster, ignoring warnings")
     .action(async (options: { force?: boolean }) => {
       const local = await context.local();
-      await local.swarmLeave({ force: options.force === true }, { signal });
+      const { warnings } = await local.swarmLeave({ force: options.force === true }, { signal });
       print(context, "Node left the swarm.");
+      for (const warning of warnings) warn(context, `WARNING: ${withBackupAges(warning, context.now())}`);
     });
 }

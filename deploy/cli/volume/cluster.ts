@@ -66,8 +66,9 @@ export function addHomeCommands(command: Command, context: Context): void {
     .action(async (name: string, options: { node?: string; force?: boolean }) => {
       const control = await context.control();
       const request = { name, nodeRef: await nodeRef(context, options.node ?? ""), dryRun: true };
-      const { hostname, nodeId, services } = await control.forgetVolume(request, { signal });
-      const question = `WARNING! ${services.join(", ")} will start on a new, empty volume instead of ${name} on node ${hostname}. No files are deleted.`;
+      const { alternatives, hostname, nodeId, services } = await control.forgetVolume(request, { signal });
+      const instead = alternatives === undefined ? "" : `\nInstead, you can ${alternatives}.`;
+      const question = `WARNING! ${services.join(", ")} will start on a new, empty volume instead of ${name} on node ${hostname}. No files are deleted.${instead}`;
       if (options.force !== true && !(await confirmed(context, question))) {
         context.exit(1);
         return;

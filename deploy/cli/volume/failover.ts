@@ -50,12 +50,17 @@ async function failover(context: Context, name: string, options: Options): Promi
   if (needsForce !== "" && !plan) throw new SwarmError("FailedPrecondition", needsForce);
   if (needsForce !== "") warn(context, `WARNING: ${needsForce}`);
   if (plan || detach) return;
-  await waitUntilInUse(context, result);
+  const failure = await waitUntilInUse(context, result);
+  if (failure !== undefined) throw new SwarmError("FailedPrecondition", `${await giveUp(context, result)}: ${failure}`);
   const users = services.length === 0 ? "current copy" : `home of ${services.join(", ")}`;
   print(context, `Volume ${name} on node ${hostname} is now the ${users}.`);
 }
 
-async function waitUntilInUse(context: Context, { nodeId, replicas }: FailoverVolumeResponse): Promise<void> {
+/** Returns the reason if the wait fails. */
+async function waitUntilInUse(
+  context: Context,
+  { nodeId, replicas }: FailoverVolumeResponse,
+): Promise<string | undefined> {
   const { signal } = context;
   const control = await context.control();
   const request = { nodeId, names: replicas.map(({ name }) => name) };
@@ -63,10 +68,10 @@ async function waitUntilInUse(context: Context, { nodeId, replicas }: FailoverVo
   let [shown, fineAtMs] = ["", startMs];
   for (;;) {
     const { error, waitingFor } = await control.getFailover(request, { signal }).catch(whileUnavailable);
-    if (error === "" && waitingFor === "") return;
+    if (error === "" && waitingFor === "") return undefined;
     if (error === "") fineAtMs = context.now();
-    if (context.now() - fineAtMs >= ERROR_MAX_MS) throw unfinished(error);
-    if (context.now() - startMs >= WAIT_MAX_MS) throw unfinished(`it is still waiting for ${waitingFor}`);
+    if (context.now() - fineAtMs >= ERROR_MAX_MS) return error;
+    if (context.now() - startMs >= WAIT_MAX_MS) return `timed out waiting for ${waitingFor}`;
     if (error === "" && waitingFor !== shown) warn(context, `Waiting for ${waitingFor}...`);
     shown = waitingFor;
     await systemClock.sleep(POLL_MS, signal);
@@ -78,6 +83,18 @@ function whileUnavailable(error: unknown): GetFailoverResponse {
   return { waitingFor: `a manager (${errorText(error)})`, error: "" };
 }
 
-function unfinished(reason: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `the failover stays in effect, but has not finished: ${reason}`);
+/** Cancels the failover unless the replicas are already promoted, and says what became of it. */
+async function giveUp(context: Context, { replicas }: FailoverVolumeResponse): Promise<string> {
+  const control = await context.control();
+  for (const { name: volume } of replicas) {
+    try {
+      await control.cancelVolumeOperation({ kind: "failover", volume }, { signal: context.signal });
+      return "the failover failed and was cancelled";
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      if (error.code !== "NotFound")
+        return `the failover is still pending, because "tsswarm volume cancel ${volume}" failed (${errorText(error)})`;
+    }
+  }
+  return "the failover is no longer pending, but its tasks do not run";
 }

@@ -54,7 +54,10 @@ async function follow(context: Context, selects: (move: VolumeMove) => boolean):
     }
     progress.reconnects += 1;
     if (progress.reconnects > RECONNECTS_MAX)
-      throw new SwarmError("Unavailable", "lost contact with the managers; the move continues when they are back");
+      throw new SwarmError(
+        "Unavailable",
+        'lost contact with the managers; the move continues when they are back: see "tsswarm volume operations"',
+      );
     await sleep(RECONNECT_MS, undefined, { signal: context.signal });
   }
 }

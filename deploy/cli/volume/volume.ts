@@ -17,6 +17,7 @@ import { addBackupCommands } from "./backups/commands.ts";
 import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
 import { addMoveCommand } from "./move.ts";
+import { addOperationCommands } from "./operations.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 import { addSnapshotsCommand } from "./snapshots.ts";
 
@@ -121,6 +122,7 @@ export function addVolume(command: Command, context: Context): void {
   addFailover(command, context);
   addBackupCommands(command, context);
   addMoveCommand(command, context);
+  addOperationCommands(command, context);
 }
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {

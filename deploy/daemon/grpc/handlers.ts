@@ -72,8 +72,7 @@ export function localHandlers(
     swarmJoin: (request, { signal }) => withKernelWarning(node.join(request, signal)),
     swarmLeave: async ({ force }, { caller, signal }) => {
       requireOwnConnection(caller, "swarm leave");
-      await node.leave({ force }, signal);
-      return {};
+      return { warnings: await node.leave({ force }, signal) };
     },
     swarmUnlock: async ({ key }, { signal }) => {
       await node.unlock(key, signal);

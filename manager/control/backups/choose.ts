@@ -4,7 +4,7 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup, RestoreVolumeRequest } from "../../../proto/gen/backup-control.ts";
 import { describeBackup, shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { lastBackupOf } from "../../volumes/backups/history.ts";
+import { lastBackupOf } from "../../volumes/backups/last-backup.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 import { isMadeFrom, isRestored, originOf, isLater } from "../../volumes/origin.ts";
 import { findBackups } from "./list.ts";

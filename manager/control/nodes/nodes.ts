@@ -16,10 +16,12 @@ import { HELD_KEY_ADVICE, needsRotation, trustedRoots } from "../../../proto/mod
 import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { restartDrainMoves } from "../../volumes/moves/start.ts";
+import { lostHomes } from "../../volumes/remedies/lost-homes.ts";
 import { type MemberInfo, demotionProblem, withManagerStatus } from "./members.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -33,7 +35,6 @@ import { compareText } from "../text.ts";
 import { validateNodeSpec } from "../validate/node.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
-import { lostHomes } from "../volumes/lost-homes.ts";
 
 export interface NodeDeps {
   readonly store: Store;
@@ -163,8 +164,9 @@ export async function removeNode(
       throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
     const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
     const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
-    const warnings = [...lostHomes(tx, node), ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
     tx.nodes.remove(id);
+    const homes = lostHomes(tx, tx.volumes.byNode(id)).map((text) => withBackupAges(text, tx.atMs));
+    const warnings = [...homes, ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
     return { id, warnings };
   });
 }

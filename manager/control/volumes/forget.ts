@@ -7,17 +7,22 @@ import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { matchRef } from "../../../proto/model/ref.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
+import { whyBlocked } from "../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
+import { restores } from "../../volumes/remedies/options.ts";
+import { adviceText, remediesFor, whyLost } from "../../volumes/remedies/remedies.ts";
+import { promotable } from "../../volumes/replicas/promotion.ts";
 import { hasStarted, usesOf } from "../../volumes/uses.ts";
 import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
-import { promotable } from "./failover/source.ts";
+import { stopAdvice } from "./stop-advice.ts";
 import { reportsVolumes } from "./use.ts";
 
 export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
@@ -31,9 +36,10 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   const { homeOf: services, hostname, nodeId } = home;
   const node = tx.nodes.get(nodeId);
   const tasks = node === undefined ? [] : tasksOn(tx, home);
-  if (node?.status.state !== NodeStatus_State.DOWN) checkUnused(tasks, home);
+  if (node?.status.state !== NodeStatus_State.DOWN) checkUnused(tx, tasks, home);
   const isNeverReported = node?.status.state === NodeStatus_State.READY && reportsVolumes(node) && !home.reported;
   const isGone = node === undefined || home.missing || isNeverReported;
+  const alternatives = alternativesOf(tx, found);
   if (!dryRun) {
     putCopies(tx, withoutHome(tx, home));
     // Without a record, the home would be derived again from the tasks that ran on it. The node's next complete report
@@ -43,8 +49,21 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
     else if (isGone) tx.volumes.remove(home.id);
   }
   const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm ${name}" on that node`;
-  const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}: promote it with "tsswarm volume failover ${name}", or remove it there, because no task that needs the volume starts beside it`;
-  return { nodeId, hostname, services, warnings: [...(isGone ? [] : [kept]), ...(replicas.length > 0 ? [spare] : [])] };
+  const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}, and no task that needs the volume starts there until you promote or remove it`;
+  return {
+    nodeId,
+    hostname,
+    services,
+    alternatives,
+    warnings: [...(isGone ? [] : [kept]), ...(replicas.length > 0 ? [spare] : [])],
+  };
+}
+
+/** What would keep the data, or some of it. */
+function alternativesOf(tx: WriteTx, home: NormalizedVolumeCopy): string | undefined {
+  const isIntact = (whyLost(tx, home) ?? whyBlocked(tx, home)) === undefined;
+  const remedies = isIntact ? restores(tx, home) : remediesFor(tx, home).filter(({ kind }) => kind !== "forget");
+  return remedies.length === 0 ? undefined : withBackupAges(adviceText(remedies), tx.atMs);
 }
 
 /** A removed node is matched by the ID and hostname in the record. */
@@ -90,11 +109,11 @@ function tasksOn(tx: ReadTx, { homeOf, name, nodeId }: NormalizedVolumeCopy): re
   });
 }
 
-function checkUnused(tasks: readonly NormalizedTask[], { hostname, name }: NormalizedVolumeCopy): void {
+function checkUnused(tx: ReadTx, tasks: readonly NormalizedTask[], { hostname, name }: NormalizedVolumeCopy): void {
   const running = tasks.find(({ status }) => !isTerminal(status.state));
   if (running === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `task ${taskName(running)} is running on volume ${name} on node ${hostname}: stop it first with "tsswarm service scale ${running.serviceName}=0"`,
+    `task ${taskName(running)} is running on volume ${name} on node ${hostname}: ${stopAdvice(tx, running)}`,
   );
 }

@@ -12,13 +12,15 @@ import {
 import { byBoolean, byPattern, compileFilters, oneOf, filterValues } from "../../../proto/model/filters.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyOn, isHome } from "../../volumes/copies.ts";
+import { copyId, copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
+import { lostHomes } from "../../volumes/remedies/lost-homes.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 import { compareText } from "../text.ts";
 import { STATUSES, statusOf } from "./status.ts";
@@ -46,7 +48,11 @@ export async function* listClusterVolumes(
   const answers = await Array.fromAsync(queryEach(view.nodes.all(), (node) => query(deps, { node, open }, signal)));
   const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0, now: deps.clock.now() }), filters);
   rows.sort((a, b) => compareText(a.name, b.name) || compareText(a.hostname, b.hostname));
-  const warnings = answers.flatMap(({ warning }) => warning ?? []).sort();
+  const listed = rows.flatMap((row) => view.volumes.get(copyId(row)) ?? []);
+  const warnings = [
+    ...answers.flatMap(({ warning }) => warning ?? []).sort(),
+    ...lostHomes(view, listed).map((text) => withBackupAges(text, deps.clock.now())),
+  ];
   const pages = paginate(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
   yield* yieldBetweenPages(pages, { clock: deps.clock, signal });
 }

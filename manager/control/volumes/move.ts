@@ -15,7 +15,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
-import { CANCELLED_ERROR, isBeforeCommit, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
+import { CANCELLED_ERROR, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { Store } from "../../store/store.ts";
@@ -24,12 +24,13 @@ import { copyOn, hostOf, isHome } from "../../volumes/copies.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { whyUnsupported } from "../../volumes/jobs.ts";
 import { type MoveGroup, groupsOn } from "../../volumes/moves/group.ts";
-import { failMove } from "../../volumes/moves/outcome.ts";
+import { failMove, isReversible } from "../../volumes/moves/outcome.ts";
 import { arrivalOf } from "../../volumes/moves/readiness.ts";
 import { whyNotCurrent, whyStuck } from "../../volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, newMove, openMoveCount } from "../../volumes/moves/start.ts";
 import { whyUnfit } from "../../volumes/moves/target.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
+import { adviceFor, explainLost } from "../../volumes/remedies/remedies.ts";
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { plannedVolumes } from "../plan/moves.ts";
@@ -96,11 +97,11 @@ export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest):
   const { name } = request;
   checkVolumeName(name);
   const moves = movesOf(tx, request);
-  const [move = moves[0], ...others] = moves.filter(isBeforeCommit);
+  const [move = moves[0], ...others] = moves.filter((each) => isReversible(tx, each));
   if (move === undefined) throw new SwarmError("NotFound", `volume ${name} is not being moved`);
   if (others.length > 0)
     throw new SwarmError("InvalidArgument", `volume ${name} is being moved from several nodes: choose one with --from`);
-  if (!isBeforeCommit(move))
+  if (!isReversible(tx, move))
     throw preconditionError(
       `volume ${name} is already on ${move.targetHostname}: when its tasks run, move it back with "tsswarm volume move ${name} ${move.sourceHostname}"`,
     );
@@ -127,7 +128,7 @@ function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; rea
         `volume ${each} is being moved to ${starting.targetHostname}: try again when that has finished`,
       );
   }
-  const reason = whyStuck(tx, group) ?? whyUnfit(tx, group, target);
+  const reason = explainLost(tx, copyOn(tx, source, name)) ?? whyStuck(tx, group) ?? whyUnfit(tx, group, target);
   if (reason === undefined) return { group, target };
   throw preconditionError(`cannot move ${volumesText(group.volumes)} to ${nodeName(target)}: ${reason}`);
 }
@@ -156,5 +157,7 @@ function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
     );
   const node = tx.nodes.get(copy.nodeId);
   if (node !== undefined) return node;
-  throw preconditionError(`volume ${name} is on ${hostOf(tx, copy)}, which was removed from the cluster`);
+  throw preconditionError(
+    `volume ${name} is on ${hostOf(tx, copy)}, which was removed from the cluster: ${adviceFor(tx, copy)}`,
+  );
 }

@@ -11,13 +11,14 @@ import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.t
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { claimantsOf } from "../../volumes/admission.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
 import { activateCopy } from "../../volumes/epochs/activate.ts";
 import { relativesOf, whyBlocked } from "../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
-import { VolumeNames } from "../../volumes/names.ts";
+import { nodeArgument } from "../../volumes/remedies/options.ts";
+import { adviceFor } from "../../volumes/remedies/remedies.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
-import { homedMounts } from "../../volumes/uses.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { findService } from "../services/services.ts";
 
@@ -74,10 +75,10 @@ function usableCopy(
     throw preconditionError(`volume ${name} on ${where} has a device option: shared storage has no home`);
   if (isReplica(copy))
     throw preconditionError(
-      `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeName(node)}"`,
+      `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeArgument(tx, copy)}"`,
     );
   if (copy.missing || (copy.retirement !== undefined && !copy.reported && reportsVolumes(node)))
-    throw preconditionError(`volume ${name} is missing from ${where}: restore its directory, or choose another copy`);
+    throw preconditionError(`volume ${name} is missing from ${where}: ${adviceFor(tx, { ...copy, missing: true })}`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
   if (reportsVolumes(node))
     throw new SwarmError("NotFound", `${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
@@ -94,7 +95,7 @@ function chosenServices(
   { name, serviceRef }: Pick<UseVolumeRequest, "name" | "serviceRef">,
 ): readonly string[] {
   const homed = tx.volumes.byName(name).flatMap(({ homeOf }) => homeOf);
-  const all = [...new Set([...homed, ...new VolumeNames(tx, homedMounts).on(node)(name)])].sort();
+  const all = [...new Set([...homed, ...claimantsOf(tx, node, name)])].sort();
   const rule = "only writable volumes of single-replica services and per-slot volumes have a home";
   if (serviceRef === "") {
     if (all.length > 0) return all;

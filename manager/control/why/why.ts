@@ -6,6 +6,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../../proto/gen/control.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
@@ -74,7 +75,8 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
   });
   const certificates = found.service === undefined ? [] : certificateNotes(view, found.service, now);
   const scaling = (found.service && deps.explainScaling?.(view, found.service)) ?? [];
-  return { tasks, certificates, scaling, reason: found.service === undefined ? "" : reasonOf(found.service) };
+  const aged = tasks.map((each) => ({ ...each, reason: withBackupAges(each.reason, now) }));
+  return { tasks: aged, certificates, scaling, reason: found.service === undefined ? "" : reasonOf(found.service) };
 }
 
 interface Found {

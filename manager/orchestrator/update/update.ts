@@ -15,6 +15,8 @@ import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { servicesOn } from "../../volumes/replicas/desired.ts";
+import { growthDeadlineOf, growthsOf } from "../../volumes/replicas/growth.ts";
 import { WakeTimes } from "../../wake-times.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
@@ -23,11 +25,13 @@ import { afterObservation } from "../canary/verdict.ts";
 import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf, withoutPlaceholder } from "../slots.ts";
+import { afterFailedGrowth } from "./failed-growth.ts";
 import {
+  type RollbackFacts,
   type Verdict,
   afterFailures,
-  withUpdateCompleted,
   withCanaryHeld,
+  withUpdateCompleted,
   withUpdateProgress,
   withUpdateStarted,
 } from "./status.ts";
@@ -56,6 +60,8 @@ export class UpdatePass implements Pass {
   /** IDs of services that had a task deleted. Deleting one that never ran may be the update's last event. */
   readonly #lostTask = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
+  /** IDs of volume copies whose growth began or ended. */
+  readonly #dirtyCopies = new Set<string>();
   /** IDs of services whose tasks a volume move has stopped. */
   readonly #paused = new Set<string>();
   /** When to recheck each waiting service, keyed by service ID. */
@@ -75,6 +81,8 @@ export class UpdatePass implements Pass {
     else if (event.kind === "task") this.#dirtyTasks.add(event.object.id);
     else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
+    else if (event.kind === "volumeJob" && event.object.work?.$case === "resize")
+      this.#dirtyCopies.add(event.object.ownerId);
     else if (event.kind === "volumeMove") {
       for (const id of this.#paused) this.#dirty.add(id);
       this.#paused.clear();
@@ -96,9 +104,14 @@ export class UpdatePass implements Pass {
       if (isUpdateInProgress(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
       return 1;
     });
+    const copiesSeen = visit(tx, this.#dirtyCopies, (id) => {
+      const copy = tx.volumes.get(id);
+      for (const service of copy === undefined ? [] : servicesOn(tx, copy)) this.#dirty.add(service.id);
+      return 1;
+    });
     this.#wakes.moveDue(now, this.#dirty);
     const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
-    return nodesSeen && tasksSeen && lostTaskSeen && servicesSeen ? this.#wakes.next() : now;
+    return nodesSeen && tasksSeen && lostTaskSeen && copiesSeen && servicesSeen ? this.#wakes.next() : now;
   }
 
   #service(tx: WriteTx, id: string, run: Run): StepResult {
@@ -107,6 +120,11 @@ export class UpdatePass implements Pass {
     if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus))
       this.#canaries.forget(id);
     if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
+    const deadlines = growthsOf(tx, service).map((growth) => growthDeadlineOf(growth, run.now));
+    if (deadlines.length > 0) {
+      this.#wakes.set(id, Math.min(...deadlines));
+      return this.#awaitGrowth(tx, service, run) ? deadlines.length : "full";
+    }
     if (isPausedByMove(tx, service)) {
       this.#paused.add(id);
       return 0;
@@ -118,6 +136,18 @@ export class UpdatePass implements Pass {
     const view = updateViewOf(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
     const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
+  }
+
+  /** Volumes grow before any task is replaced. Returns false if the transaction is full. */
+  #awaitGrowth(tx: WriteTx, service: NormalizedService, run: Run): boolean {
+    const failed = afterFailedGrowth(tx, service, this.#rollbackFacts(tx, service, run.now));
+    if (failed !== undefined) return this.#rollBack(tx, failed, run);
+    const isBegun = isUpdateInProgress(service.updateStatus) || isPaused(service.updateStatus);
+    return isBegun || put(tx, withUpdateStarted(service, run.now), run.limit);
+  }
+
+  #rollbackFacts(tx: ReadTx, service: NormalizedService, now: UnixMs): RollbackFacts {
+    return { now, whyNoRollback: (to) => this.#whyNoRollback(tx, { service, to }) };
   }
 
   /** Performs one step of an update in progress. Returns false if the transaction fills up first. */
@@ -147,10 +177,7 @@ export class UpdatePass implements Pass {
     now: UnixMs,
   ): Verdict {
     const { view } = found;
-    const facts = {
-      now,
-      whyNoRollback: (to: NormalizedServiceSpec) => this.#whyNoRollback(tx, { service: found.service, to }),
-    };
+    const facts = this.#rollbackFacts(tx, found.service, now);
     const verdict = afterFailures(found.service, view, facts);
     const { service } = verdict;
     const canary = pendingCanary(service.updateStatus);

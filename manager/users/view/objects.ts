@@ -96,6 +96,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "nodeId",
     "hostname",
     "homeOf",
+    "stack",
     "hasData",
     "stale",
     "shared",

@@ -9,7 +9,12 @@ import type { Figures, StatsMessage, Traffic, Usage } from "../../../proto/gen/f
 import type { FileDetails, ListFilesResponse, VersionUse } from "../../../proto/gen/files.ts";
 import { type Service, Task } from "../../../proto/gen/objects.ts";
 import type { DeploymentProgress } from "../../../proto/gen/stacks.ts";
-import type { ClusterVolume, ListClusterVolumesResponse } from "../../../proto/gen/volumes.ts";
+import type {
+  ClusterVolume,
+  ListClusterVolumesResponse,
+  ListVolumeOperationsResponse,
+  PendingVolumeOperation,
+} from "../../../proto/gen/volumes.ts";
 import { normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
@@ -49,6 +54,10 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
           ),
         }),
       ),
+    }),
+  listVolumeOperations: () =>
+    maskOf<ListVolumeOperationsResponse>()([], {
+      operations: each(maskOf<PendingVolumeOperation>()(["kind", "volume", "hostname", "startedAtMs"], {})),
     }),
   listClusterVolumes: () =>
     maskOf<ListClusterVolumesResponse>()([], {

@@ -178,6 +178,6 @@ function mayChangeSchedules(event: StoreEvent): boolean {
   if (event.kind === "backupState") return event.action === "create";
   if (event.kind !== "volume") return event.kind === "backupDestination";
   return event.action === "update"
-    ? !equalValues(event.object.homeOf, event.old?.homeOf)
+    ? !equalValues(event.object.homeOf, event.old?.homeOf) || event.object.stack !== event.old?.stack
     : event.object.homeOf.length > 0;
 }

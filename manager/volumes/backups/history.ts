@@ -1,6 +1,6 @@
 // What the cluster remembers of a volume's backups: the latest one, and whether the volume still has the same data.
 
-import { type BackupState, VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
+import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
@@ -10,16 +10,6 @@ import { operationOn } from "../epochs/busy.ts";
 import { STATE_ORIGIN, isLater, isRestored, originOf, restoredOrigin } from "../origin.ts";
 import { isOfOrigin, parseSeriesTag } from "./series.ts";
 import { ownCopies } from "./source.ts";
-
-export type LastBackup = Pick<BackupState, "destinationName" | "sizeBytes" | "snapshotId" | "succeededAtMs">;
-
-/** The volume's latest backup in any destination, even if its schedule or service is gone. It reads no repository. */
-export function lastBackupOf(tx: ReadTx, volumeName: string): LastBackup | undefined {
-  return tx.backupStates
-    .byVolume(volumeName)
-    .filter(({ destinationId, snapshotId }) => snapshotId !== "" && destinationId !== "")
-    .sort((a, b) => b.succeededAtMs - a.succeededAtMs)[0];
-}
 
 /**
  * Returns the records to write so that each restored copy begins a series. Otherwise restoring an old backup would make

@@ -10,6 +10,7 @@ import {
 } from "../../../proto/model/volume/backup-schedule.ts";
 import { isPerSlot, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isForeignTo } from "../admission.ts";
 import { shortHash } from "../origin.ts";
 import { nextTaskOf } from "../uses.ts";
 import { slotOfVolume } from "./users.ts";
@@ -36,7 +37,9 @@ function schedulesOf(tx: ReadTx, service: NormalizedService): readonly OwnedSche
           .filter((copy) => copy.homeOf.includes(name) && slotOfVolume(service, mount, copy.name) !== undefined)
           .map((copy) => copy.name)
       : [mountSourceForSlot(mount, nextTaskOf(service, 1))];
-    return volumes.map((volume) => owned({ ...schedule, volume }, { service: name, stack: mount.volumeStack ?? "" }));
+    return volumes
+      .filter((volume) => !isForeignTo(tx, service, volume))
+      .map((volume) => owned({ ...schedule, volume }, { service: name, stack: mount.volumeStack ?? "" }));
   });
 }
 

@@ -9,9 +9,9 @@ import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
-import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { whyUnsupported } from "../jobs.ts";
+import { explainBlocked, explainLost } from "../remedies/remedies.ts";
 import { usesOf } from "../uses.ts";
 import { liveTasksOn } from "./users.ts";
 
@@ -82,11 +82,8 @@ function replicaCopies(
 function troubleOf(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
-  const restore = `restore it with "tsswarm volume restore ${copy.name}"`;
-  if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster: ${restore}`;
-  if (node.status.state === NodeStatus_State.DOWN)
-    return `volume ${copy.name} is on ${host}, which is down: bring ${host} back`;
-  if (copy.missing) return `volume ${copy.name} is missing on ${host}: ${restore}`;
+  const lost = explainLost(tx, copy);
+  if (node === undefined || lost !== undefined) return lost;
   if (copy.shared) return `volume ${copy.name} on ${host} is shared storage: back it up where it is stored`;
-  return whyBlocked(tx, copy) ?? whyUnsupported(node, "restic");
+  return explainBlocked(tx, copy) ?? whyUnsupported(node, "restic");
 }

@@ -6,6 +6,7 @@ import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isForeignTo } from "../admission.ts";
 import { mountedBy } from "../moves/tasks.ts";
 import { ANY_SLOT, joiningSlot } from "../names.ts";
 import { homedMounts, nextTaskOf } from "../uses.ts";
@@ -31,7 +32,7 @@ export function ownersOf(tx: ReadTx, name: string): readonly VolumeOwner[] {
     .flatMap((service) =>
       homedMounts(service).flatMap((mount) => {
         const slot = slotOfVolume(service, mount, name);
-        return slot === undefined ? [] : [{ service, mount, slot }];
+        return slot === undefined || isForeignTo(tx, service, name) ? [] : [{ service, mount, slot }];
       }),
     )
     .sort((a, b) => a.service.spec.name.localeCompare(b.service.spec.name));

@@ -6,7 +6,7 @@ import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf, isHome } from "../copies.ts";
+import { hostOf } from "../copies.ts";
 import { operationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
 
@@ -21,19 +21,15 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
   const host = hostOf(tx, copy);
   const where = `volume ${name} on ${host}`;
   const state = diskStateOf(copy);
-  const removeIt = isHome(copy) ? "" : `, or remove it there with "tsswarm volume rm ${name}"`;
-  if (state === VolumeDisk_State.REPLICA)
-    return `${where} is a replica: promote it with "tsswarm volume failover ${name}"${removeIt}`;
-  const useIt = `use this copy, without any later changes, with "tsswarm volume use ${name} ${host}"`;
+  if (state === VolumeDisk_State.REPLICA) return `${where} is a replica`;
   if (state === VolumeDisk_State.SEALED)
     return operationOn(tx, name)?.kind === "move"
       ? `it is waiting for the move of volume ${name}`
-      : `${where} was locked by a move that may have finished: bring back the node with the newer copy, or ${useIt}`;
-  if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy))
-    return `${where} was replaced by a newer copy: bring back the node that has it, or ${useIt}${removeIt}`;
+      : `${where} was locked by a move that may have finished`;
+  if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy)) return `${where} was replaced by a newer copy`;
   const twin = relativesOf(tx, copy).find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
   if (twin === undefined) return undefined;
-  return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}: choose the right copy with "tsswarm volume use ${name} NODE"`;
+  return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}`;
 }
 
 /** Whether a newer copy is known to have replaced this one. No task's history makes it a home again. */
@@ -55,9 +51,8 @@ function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {
   const host = hostOf(tx, copy);
   const node = tx.nodes.get(copy.nodeId);
   const failed = `volume ${copy.name} cannot be activated on ${host}`;
-  const use = `choose another copy with "tsswarm volume use ${copy.name} NODE"`;
-  if (node === undefined) return `${failed}, which was removed from the cluster: ${use}`;
-  if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down: bring ${host} back, or ${use}`;
+  if (node === undefined) return `${failed}, which was removed from the cluster`;
+  if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down`;
   const error = activationErrorOf(tx, copy);
   return error === "" ? `it is waiting for ${host} to activate volume ${copy.name}` : `${failed}: ${error}`;
 }

@@ -4,13 +4,13 @@
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { explainBlocked } from "../remedies/remedies.ts";
 import type { Requirement } from "../requirements.ts";
-import { whyBlocked } from "./blocked.ts";
 
 /** Returns the reason if the task must wait because every copy of one of its volumes is blocked. */
 export function blockedRequirement(tx: ReadTx, requirements: readonly Requirement[]): string | undefined {
   return requirements
-    .map(({ copies }) => copies.map((copy) => whyBlocked(tx, copy)))
+    .map(({ copies }) => copies.map((copy) => explainBlocked(tx, copy)))
     .find((reasons) => !reasons.includes(undefined))?.[0];
 }
 
@@ -21,7 +21,7 @@ export function blockedNodes(tx: ReadTx, task: NormalizedTask): ReadonlyMap<stri
     .flatMap((mount) => tx.volumes.byName(mountSourceForSlot(mount, task)));
   return new Map(
     copies.flatMap((copy) => {
-      const reason = whyBlocked(tx, copy);
+      const reason = explainBlocked(tx, copy);
       return reason === undefined ? [] : [[copy.nodeId, reason] as const];
     }),
   );

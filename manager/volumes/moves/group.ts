@@ -7,6 +7,7 @@ import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isAdmitted } from "../admission.ts";
 import { copyId } from "../copies.ts";
 import { requirementsOf } from "../requirements.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
@@ -66,7 +67,10 @@ function membersOf(
   const { mounts } = service.spec.task.container;
   const own = live.filter(({ serviceId, spec }) => serviceId === service.id && spec.container.mounts.length > 0);
   if (mounts.length === 0 && own.length === 0) return [];
-  const isHere = (name: string): boolean => tx.volumes.get(copyId({ name, nodeId: source.id }))?.shared === false;
+  const isHere = (name: string): boolean => {
+    const copy = tx.volumes.get(copyId({ name, nodeId: source.id }));
+    return copy?.shared === false && isAdmitted(tx, service, copy);
+  };
   const count = mounts.some(isPerSlot) ? Math.max(1, replicasOf(service.spec) ?? 1) : 1;
   const desired = tx.tasks.byService(service.id).filter(({ desiredState }) => wantsToRun(desiredState));
   const numbered = Array.from({ length: count }, (_, index) => index + 1);

@@ -2,13 +2,15 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
-import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
-import type { WriteTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
 import { activateCopy } from "../epochs/activate.ts";
+import { canUndo, isIntact, undoActivation } from "../epochs/undo.ts";
 
 const ERROR_LENGTH_MAX = 2_000;
 
@@ -46,5 +48,29 @@ export function failMove(
     if (copy === undefined || copy.stale || copy.missing || epochOf(copy) !== move.epochs[index]) continue;
     if (tx.nodes.get(copy.nodeId) !== undefined) activateCopy(tx, copy, { services: copy.homeOf, now });
   }
-  return { ...inPhase(move, VolumeMove_Phase.FAILED, now), error: error.slice(0, ERROR_LENGTH_MAX) };
+  const undone = undoableCopies(tx, move);
+  for (const pair of undone) undoActivation(tx, pair);
+  const committed = move.committed && undone.length === 0;
+  return { ...inPhase(move, VolumeMove_Phase.FAILED, now), committed, error: error.slice(0, ERROR_LENGTH_MAX) };
+}
+
+/** Whether the source would be the home if the move failed now. */
+export function isReversible(tx: ReadTx, move: NormalizedVolumeMove): boolean {
+  return isBeforeCommit(move) || undoableCopies(tx, move).length > 0;
+}
+
+/** The target's and the source's copies, or none unless all volumes of a committed move can return. */
+function undoableCopies(
+  tx: ReadTx,
+  move: NormalizedVolumeMove,
+): readonly { readonly copy: NormalizedVolumeCopy; readonly previous: NormalizedVolumeCopy }[] {
+  const pairs = move.volumes.flatMap((name) => {
+    const copy = tx.volumes.get(copyId({ name, nodeId: move.targetNodeId }));
+    const previous = tx.volumes.get(copyId({ name, nodeId: move.sourceNodeId }));
+    return copy?.activation?.stagedId === move.id && previous !== undefined && isIntact(tx, previous)
+      ? { copy, previous }
+      : [];
+  });
+  const copies = pairs.map(({ copy }) => copy);
+  return pairs.length === move.volumes.length && canUndo(tx, copies) ? pairs : [];
 }

@@ -10,7 +10,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
 import { awaitRound, withNewRound } from "./copy-jobs.ts";
 import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
-import { commitMove, inPhase } from "./outcome.ts";
+import { commitMove, inPhase, isReversible } from "./outcome.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
 import { whyStuck } from "./source.ts";
 import { type MoveRun, type Step, countedFrom, failed, next, waitFor } from "./step.ts";
@@ -100,7 +100,9 @@ function starting(tx: ReadTx, move: NormalizedVolumeMove, run: MoveRun): Step {
     "error" in arrival
       ? failed(arrival.error)
       : waitFor(move, { what: arrival.what, from: move.phaseAtMs, limitMs: TASKS_MAX_MS }, run);
-  return step.kind === "failed" && !isInPlace(move) ? failed(`${step.error}; ${wayBack(tx, move)}`) : step;
+  return step.kind === "failed" && !isInPlace(move) && !isReversible(tx, move)
+    ? failed(`${step.error}; ${wayBack(tx, move)}`)
+    : step;
 }
 
 function wayBack(tx: ReadTx, { sourceHostname, targetHostname, targetNodeId, volumes }: NormalizedVolumeMove): string {

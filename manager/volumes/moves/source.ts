@@ -13,10 +13,12 @@ import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch
 import type { VolumeEngine } from "../../../proto/model/volume/jobs.ts";
 import { isForceDrained } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyId } from "../copies.ts";
-import { whyBlocked } from "../epochs/blocked.ts";
+import { isAdmitted } from "../admission.ts";
+import { copyId, copyOn } from "../copies.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { VolumeNames } from "../names.ts";
+import { nodeArgument } from "../remedies/options.ts";
+import { explainBlocked, explainLost } from "../remedies/remedies.ts";
 import { affectsPlacement } from "../uses.ts";
 import type { MoveGroup } from "./group.ts";
 
@@ -50,23 +52,24 @@ export function whyNotCurrent(
 ): string | undefined {
   const where = `volume ${copy.name} on ${host}`;
   if (copy.shared) return `${where} is shared storage or belongs to a plugin, so its data is not on the node`;
-  if (copy.missing) return `${where} is missing: restore its directory`;
+  if (copy.missing) return explainLost(tx, copy);
   if (copy.stale)
-    return `${where} is a stale copy: move the home instead, or first run "tsswarm volume use ${copy.name} ${host}"`;
+    return `${where} is a stale copy: move the home instead, or first run "tsswarm volume use ${copy.name} ${nodeArgument(tx, copy)}"`;
   const state = diskStateOf(copy);
   if (awaitsActivation(copy) || (maySeal && state === VolumeDisk_State.SEALED)) return undefined;
   if (state === VolumeDisk_State.SEALED)
-    return `${where} was locked by an earlier move: unlock it with "tsswarm volume use ${copy.name} ${host}"`;
-  return whyBlocked(tx, copy);
+    return `${where} was locked by an earlier move: unlock it with "tsswarm volume use ${copy.name} ${nodeArgument(tx, copy)}"`;
+  return explainBlocked(tx, copy);
 }
 
 /** A service with a copy on each node would lose the source's, or could start on it during the final copy. */
 function whyPerNode(tx: ReadTx, { source, volumes }: MoveGroup): string | undefined {
-  const usersOf = new VolumeNames(tx, ({ spec }) =>
-    meetsPlacement(source, spec.task.placement)
-      ? spec.task.container.mounts.filter((mount) => !affectsPlacement(spec, mount))
-      : [],
-  ).on(source);
+  const usersOf = (name: string): readonly string[] =>
+    new VolumeNames(tx, (service) =>
+      meetsPlacement(source, service.spec.task.placement) && isAdmitted(tx, service, copyOn(tx, source, name))
+        ? service.spec.task.container.mounts.filter((mount) => !affectsPlacement(service.spec, mount))
+        : [],
+    ).on(source)(name);
   const name = volumes.find((each) => usersOf(each).length > 0);
   if (name === undefined) return undefined;
   return `service ${usersOf(name).join(", ")} has its own copy of volume ${name} on every node, because it is global, has several replicas or names the volume after the node: only volumes of single replicas, slots and jobs can move`;
@@ -80,6 +83,8 @@ function whyAlwaysNeeded({ members, source }: MoveGroup): string | undefined {
     return replicas > 0 && spec.minAvailable !== undefined && replicas - stopped < leastAvailable(spec);
   });
   if (needed === undefined) return undefined;
-  const { name } = needed.service.spec;
-  return `a move stops a task of service ${name}, which its --min-available forbids: lower it with "tsswarm service update --min-available N ${name}"`;
+  const { spec } = needed.service;
+  const { name } = spec;
+  const left = Math.max(0, (replicasOf(spec) ?? 0) - members.filter(({ service }) => service.spec === spec).length);
+  return `a move stops a task of service ${name}, which its --min-available forbids: lower it with "tsswarm service update --min-available ${left} ${name}"`;
 }

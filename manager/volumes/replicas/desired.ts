@@ -5,7 +5,7 @@ import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/mod
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { desiredOptions } from "../../../proto/model/volume/replica-health.ts";
 import { type SizedOptions, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
-import { dataMountsOf, isPerSlot, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { dataMountsOf, isPerSlot, mountSourceForSlot, rejectsMount } from "../../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, isHome } from "../copies.ts";
@@ -14,9 +14,12 @@ import { homedMounts, nextTaskOf, usesOf } from "../uses.ts";
 /** Maximum slots whose volumes are checked for options that the service does not mention. */
 const SLOTS_MAX = 16;
 
-/** The existing services that have their home on the copy. */
-export function servicesOn(tx: ReadTx, { homeOf }: NormalizedVolumeCopy): readonly NormalizedService[] {
-  return homeOf.flatMap((name) => liveServiceNamed(tx, name) ?? []);
+/** The existing services that have their home on the copy. One that only took over a name may be unable to mount it. */
+export function servicesOn(tx: ReadTx, copy: NormalizedVolumeCopy): readonly NormalizedService[] {
+  const isRejected = (mount: Mount): boolean => mount.source === copy.name && rejectsMount(copy, mount);
+  return copy.homeOf
+    .flatMap((name) => liveServiceNamed(tx, name) ?? [])
+    .filter(({ spec }) => !spec.task.container.mounts.some(isRejected));
 }
 
 export function desiredOptionsOf(tx: ReadTx, copy: NormalizedVolumeCopy): SizedOptions | undefined {

@@ -8,6 +8,7 @@ import { epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
 import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isAdmitted } from "../admission.ts";
 import { isHome } from "../copies.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
@@ -36,7 +37,10 @@ export function sourcesOf(tx: ReadTx, name: string): readonly Source[] {
     const options = whyBlocked(tx, home) === undefined ? desiredOptionsOf(tx, home) : undefined;
     if (options === undefined) return [];
     // A replica would keep such a service's tasks off its node.
-    const isPerNode = !isHome(home) && new VolumeNames(tx, mountsWithoutHome).on(node)(name).length > 0;
+    const isPerNode =
+      !isHome(home) &&
+      new VolumeNames(tx, (service) => (isAdmitted(tx, service, home) ? mountsWithoutHome(service) : [])).on(node)(name)
+        .length > 0;
     return [{ home, options: isPerNode ? { ...options, replicas: 1 } : options }];
   });
 }
@@ -48,7 +52,8 @@ export function desiredJobs(
 ): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
   const { capacityBytes, replicaIntervalMs: intervalMs } = options;
   const own = { volume: home.name, ownerId: home.id };
-  const grows = capacityBytes > (home.disk?.capacityBytes ?? 0) && operationOn(tx, home.name) === undefined;
+  const grows =
+    !home.missing && capacityBytes > (home.disk?.capacityBytes ?? 0) && operationOn(tx, home.name) === undefined;
   const resize: DesiredJob[] = grows
     ? [{ ...own, nodeId: home.nodeId, peerNodeId: "", work: { $case: "resize", value: { capacityBytes } } }]
     : [];

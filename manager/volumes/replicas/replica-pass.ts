@@ -15,7 +15,7 @@ import { operationOn } from "../epochs/busy.ts";
 import { createJob } from "../jobs.ts";
 import { type DesiredJob, type Source, desiredJobs, isReplicaJob, sourcesOf } from "./jobs.ts";
 
-/** The delay before a failed job is replaced. A replicate job repeats failed transfers by itself. */
+/** The delay before a failed replicate job is replaced. A failed growth is never repeated. */
 const RETRY_MS = 60_000;
 /** A change of one of these may affect any sized volume. */
 const SHARED_KINDS: ReadonlySet<string> = new Set(["node", "service", "cluster", "volumeMove"]);
@@ -93,6 +93,8 @@ export class ReplicaPass implements Pass {
 function startLineage(tx: WriteTx, { home, options }: Source, { limit, now }: Run): boolean {
   if (options.replicas <= 1 || lineageOf(home) !== "" || home.missing) return true;
   if (restoreHoldOf(tx) !== undefined || operationOn(tx, home.name) !== undefined) return true;
+  // An activation would interrupt the growth.
+  if (options.capacityBytes > (home.disk?.capacityBytes ?? 0)) return true;
   const activation = { services: home.homeOf, now };
   if (!tx.fits(limit, activationWrites(tx, home, activation))) return false;
   activateCopy(tx, home, activation);
@@ -104,5 +106,5 @@ function isSame(job: NormalizedVolumeJob, desired: DesiredJob): boolean {
 }
 
 function retryTimeOf(job: NormalizedVolumeJob): UnixMs {
-  return hasFailed(job) ? job.status.changedAtMs + RETRY_MS : Infinity;
+  return hasFailed(job) && job.work?.$case === "replicate" ? job.status.changedAtMs + RETRY_MS : Infinity;
 }

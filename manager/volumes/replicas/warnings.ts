@@ -7,6 +7,7 @@ import { plainVolumeWarning } from "../../../proto/model/volume/replica-health.t
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isHome } from "../copies.ts";
 import { whyExcluded } from "../placement/rule.ts";
 import { requirementsOf } from "../requirements.ts";
 import { type VolumeTask, homedMounts } from "../uses.ts";
@@ -24,6 +25,10 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
     const ofCopies = copies.flatMap((copy) => {
       const capacityBytes = copy.disk?.capacityBytes ?? 0;
       if (capacityBytes === 0) return [plainVolumeWarning(copy)];
+      if (capacityBytes < options.capacityBytes && !homedMounts(service).includes(mount) && !isHome(copy))
+        return [
+          `volume ${name} on ${copy.hostname} keeps its size of ${printBytes(capacityBytes)}: only a volume that a single replica or slot writes to can grow`,
+        ];
       if (capacityBytes <= options.capacityBytes) return [];
       return [`volume ${name} keeps its size of ${printBytes(capacityBytes)}: a volume can only grow`];
     });

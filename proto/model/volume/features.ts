@@ -105,6 +105,14 @@ const PLUGINS: Feature = {
   onNodes: true,
 };
 
+/** An older manager drops it, and the node reports it again. */
+export const VOLUME_STACK_LABEL: Feature = {
+  level: 4,
+  what: "the stack of a volume",
+  fields: ["Volume.stack?"],
+  otherwise: "store",
+};
+
 export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_SUPPORT,
   PLUGINS,
@@ -112,6 +120,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   GUARDED_RESTORES,
   RESTORE_OPTIONS,
   VOLUME_PLACEMENT,
+  VOLUME_STACK_LABEL,
   BACKUPS,
   CHECK_RESULTS,
   CHECK_SCHEDULE,

@@ -8,7 +8,7 @@ import { type VolumeCopy, VolumeDisk_State } from "../../gen/volumes.ts";
 import { isTemplate } from "../task/template.ts";
 import { awaitsActivation, diskStateOf, lineageOf } from "./epoch.ts";
 import { REPLICA_INTERVAL_DEFAULT_MS, type SizedOptions, sizedOptionsOf } from "./sized.ts";
-import { mountSourceForSlot } from "./storage.ts";
+import { mountSourceForSlot, rejectsMount } from "./storage.ts";
 
 /** A replica is outdated after this many intervals plus the allowance for a transfer. */
 const INTERVALS_MISSED_MAX = 3;
@@ -150,12 +150,13 @@ function healthOf<Copy extends VolumeCopy>(
   return { ...health, state: "outdated", message };
 }
 
-function requestedBy({ id, spec }: Service, { homeOf, name }: VolumeCopy): readonly SizedOptions[] {
+function requestedBy({ id, spec }: Service, copy: VolumeCopy): readonly SizedOptions[] {
+  const { homeOf, name } = copy;
   if (spec === undefined || !homeOf.includes(spec.name)) return [];
   const service = { serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
   return (spec.task?.container?.mounts ?? []).flatMap((mount) => {
     const options = sizedOptionsOf(mount);
-    if (options === undefined) return [];
+    if (options === undefined || rejectsMount(copy, mount)) return [];
     const slots = isTemplate(mount.source) ? [1, ...possibleSlots(name)] : [1];
     return slots.some((slot) => mountSourceForSlot(mount, { ...service, slot }) === name) ? [options] : [];
   });

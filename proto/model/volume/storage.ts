@@ -128,3 +128,8 @@ export function volumePolicyOf(
   const policy = own === VolumePolicy.DEFAULT ? cluster?.spec.onVolumeUnavailable : own;
   return policy === VolumePolicy.WAIT ? "wait" : "empty";
 }
+
+/** Whether the copy is known to lack the stack label that a deployer's mount requires. */
+export function rejectsMount({ stack }: { readonly stack?: string | undefined }, { volumeStack }: Mount): boolean {
+  return volumeStack !== undefined && stack !== undefined && stack !== volumeStack;
+}

@@ -13,26 +13,19 @@ import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/mod
 import { diskStateOf } from "../../../../proto/model/volume/epoch.ts";
 import { isReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
-import { isAvailable } from "../../../placement/filters.ts";
-import { rejectedByState } from "../../../placement/rejections.ts";
 import type { ReadTx, WriteTx } from "../../../store/tx.ts";
+import { claimantsOf } from "../../../volumes/admission.ts";
 import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { activateCopy } from "../../../volumes/epochs/activate.ts";
 import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
-import { whyUnsupported } from "../../../volumes/jobs.ts";
-import { VolumeNames } from "../../../volumes/names.ts";
-import { whyCannotTakeOver } from "../../../volumes/placement/rule.ts";
+import { choices } from "../../../volumes/remedies/options.ts";
+import { adviceText } from "../../../volumes/remedies/remedies.ts";
 import { withCompanions } from "../../../volumes/replicas/desired.ts";
 import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
-import { homedMounts } from "../../../volumes/uses.ts";
+import { type Promotion, promotable, promotionsOn } from "../../../volumes/replicas/promotion.ts";
 import { findNode } from "../../nodes/nodes.ts";
-import { findSource, promotable, unconfirmedExit } from "./source.ts";
-
-interface Promotion {
-  readonly source: NormalizedVolumeCopy;
-  readonly replica: NormalizedVolumeCopy;
-}
+import { findSource, unconfirmedExit } from "./source.ts";
 
 export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): FailoverVolumeResponse {
   const { dryRun, force, name, nodeRef } = request;
@@ -49,7 +42,7 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
   const needsForce = unconfirmed === undefined || force ? "" : `${unconfirmed}, then add --force`;
   if (needsForce !== "" && !dryRun) throw preconditionError(needsForce);
   const servicesOf = (source: NormalizedVolumeCopy): readonly string[] =>
-    isHome(source) ? source.homeOf : new VolumeNames(tx, homedMounts).on(node)(source.name);
+    isHome(source) ? source.homeOf : claimantsOf(tx, node, source.name);
   const response = {
     nodeId: node.id,
     hostname: nodeName(node),
@@ -90,25 +83,6 @@ function freshestNode(
   throw preconditionError(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
 }
 
-/** Returns the reason instead if the node cannot take over. */
-function promotionsOn(
-  tx: ReadTx,
-  sources: readonly NormalizedVolumeCopy[],
-  node: NormalizedNode,
-): readonly Promotion[] | string {
-  const host = nodeName(node);
-  const promotions: Promotion[] = [];
-  for (const source of sources) {
-    const replica = promotable(tx, source).find(({ nodeId }) => nodeId === node.id);
-    const why = promotions.length === 0 ? "" : `, which the same task needs as volume ${sources[0]?.name ?? ""}`;
-    if (replica === undefined) return `node ${host} has no complete replica of volume ${source.name}${why}`;
-    promotions.push({ source, replica });
-  }
-  if (isAvailable(node)) return whyUnsupported(node, "btrfs") ?? whyCannotTakeOver(tx, sources, node) ?? promotions;
-  const { message, remedy } = rejectedByState(node);
-  return `the replica on ${host} cannot be promoted (${message}): ${remedy}`;
-}
-
 function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonly Promotion[]): readonly string[] {
   const fresher = promotions.flatMap(({ replica, source }) => {
     const [best = replica] = promotable(tx, source);
@@ -129,7 +103,7 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
     ),
     ...sealed.map(
       (copy) =>
-        `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, which "tsswarm volume use" can switch to`,
+        `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, so you can ${adviceText(choices(tx, [copy]))}`,
     ),
     ...(isUp ? [`the host of ${hostOf(tx, first)} ${state}`] : []),
     ...(promotions.length > 1

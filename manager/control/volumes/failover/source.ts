@@ -6,20 +6,17 @@ import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/mod
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
-import { isPrimary, isReplica, replicasOf } from "../../../../proto/model/volume/replica-health.ts";
+import { isPrimary, isReplica } from "../../../../proto/model/volume/replica-health.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../../store/tx.ts";
 import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { whyBlocked } from "../../../volumes/epochs/blocked.ts";
 import { nodesOf } from "../../../volumes/obstacle.ts";
+import { moves } from "../../../volumes/remedies/options.ts";
+import { adviceText, explainBlocked, explainLost } from "../../../volumes/remedies/remedies.ts";
+import { promotable } from "../../../volumes/replicas/promotion.ts";
 import { hasStarted } from "../../../volumes/uses.ts";
-
-/** The complete replicas that could replace `source`, which may itself be one. The freshest comes first. */
-export function promotable(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
-  return replicasOf({ ...source, id: "" }, tx.volumes.byName(source.name)).filter(
-    ({ disk, missing }) => !missing && (disk?.replicatedAtMs ?? 0) > 0,
-  );
-}
+import { stopAdvice } from "../stop-advice.ts";
 
 /** Returns the copy that the replicas were taken from, or one of them if that copy is not known. */
 export function findSource(tx: ReadTx, name: string, nodeId: string | undefined): NormalizedVolumeCopy {
@@ -33,10 +30,10 @@ export function findSource(tx: ReadTx, name: string, nodeId: string | undefined)
   const onNode = sources.filter((source) => promotable(tx, source).some((replica) => replica.nodeId === nodeId));
   const current = sources.filter(isPrimary);
   const [source, ...others] = [onNode, current, sources].find((list) => list.length > 0) ?? [];
-  if (source === undefined)
-    throw preconditionError(
-      `volume ${name} has no complete replica: restore a backup with "tsswarm volume restore ${name}", or choose another copy with "tsswarm volume use ${name} NODE"`,
-    );
+  if (source === undefined) {
+    const advice = copies.filter(isHome).flatMap((home) => explainLost(tx, home) ?? explainBlocked(tx, home) ?? []);
+    throw preconditionError([`volume ${name} has no complete replica`, ...advice.slice(0, 1)].join("; "));
+  }
   if (others.length === 0) return source;
   throw preconditionError(
     `the volumes ${name} on ${nodesOf(tx, [source, ...others])} are unrelated: choose a replica with --node`,
@@ -66,10 +63,10 @@ export function unconfirmedExit(tx: ReadTx, sources: readonly NormalizedVolumeCo
   if (state !== NodeStatus_State.READY)
     throw preconditionError(`node ${host} has not reported yet: try again when it is ready or down`);
   const isLost = sources.some(({ missing }) => missing);
-  const move = `the home of volume ${name} on ${host} is available: move it without loss with "tsswarm volume move ${name} NODE"`;
+  const move = `the home of volume ${name} on ${host} is available: to lose nothing, ${adviceText(moves(tx, source))}`;
   if (writer === undefined || (isLost && !hasStarted(writer)))
     return isLost ? undefined : `${move}. To give up its latest changes instead, make sure that nothing uses it`;
-  const stop = `stop task ${taskName(writer)} with "tsswarm service scale ${writer.serviceName}=0"`;
+  const stop = stopAdvice(tx, writer);
   throw preconditionError(isLost ? `volume ${name} is still in use on ${host}: ${stop}` : `${move}, or ${stop}`);
 }
 

@@ -182,7 +182,7 @@ test("a home that disappears is marked missing, and its task is rejected until t
   await rm(join(node.dir, "other"), { recursive: true });
   await assert.rejects(
     node.require("data"),
-    /volume data .* is missing from this node: .*"tsswarm volume forget data"/,
+    /volume data .* is missing from this node: .*"tsswarm volume ls --cluster"/,
   );
   assert.equal(existsSync(join(node.dir, "data")), false);
   await node.reporter.flush(signal);

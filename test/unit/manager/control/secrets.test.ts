@@ -96,6 +96,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   rotateUser: { ref: "user", graceMs: 0, credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 } },
   removeUser: { ref: "other" },
   dialNode: (async function* () {})(),
+  listVolumeOperations: {},
+  cancelVolumeOperation: { kind: "move", volume: "data" },
   listClusterVolumes: { filters: [], sizes: false },
   useVolume: { name: "data", nodeRef: "node", serviceRef: "", force: false },
   failoverVolume: { name: "data", nodeRef: "", force: false, dryRun: false },

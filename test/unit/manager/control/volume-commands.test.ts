@@ -94,7 +94,10 @@ test("forget needs a node among several homes, and drops the record of a missing
   const store = await twoCopies();
   await putCopy(store, "n2.data", { homeOf: ["backup"], missing: true });
   const { warnings } = await removeNode({ store, members: () => [] }, { ref: "n1", force: true });
-  assert.match(warnings.join(), /^node host-n1 is the home of volume data \(db\)\. /);
+  assert.match(
+    warnings.join(),
+    /^db will start without its data, because volume data is on host-n1, which was removed/,
+  );
   await assert.rejects(forget(store), /has homes on host-n1, host-n2: choose one with --node/);
   await assert.rejects(forget(store, { nodeRef: "old" }), /has no home on node old/);
   await forget(store, { nodeRef: "host-n1" });
@@ -152,6 +155,7 @@ test("ls --cluster joins records with the nodes' replies, and lists the nodes th
     "queue host-old ? home",
     "node host-n2 sent an incomplete response",
     "node host-old is older than 0.3.0",
+    "gone cannot reach its data, because volume lost is missing on host-n1",
   ]);
   assert.deepEqual(await list(store, { key: "status", values: ["stale"] }), ["data host-n2 ? db web stale"]);
   await assert.rejects(list(store, { key: "status", values: ["old"] }), /it must be one of home, stale/);

@@ -67,7 +67,10 @@ test("a failed activation shows its error, and some job always names the staged 
   cluster.broken.set("b", "the disk is full");
   restoreOn(cluster, "b");
   startAgain(cluster);
-  assert.equal(cluster.reasonOf("db"), "volume data cannot be activated on host-b: the disk is full");
+  assert.match(
+    cluster.reasonOf("db"),
+    /^volume data cannot be activated on host-b: the disk is full: fix .*use data host-a"/,
+  );
   const [first] = cluster.view.volumeJobs.all();
   cluster.silent.add("b");
   cluster.newLeader();
@@ -198,7 +201,10 @@ test("without the newer copy, the task waits for the operator under both policie
       movedUnknown(cluster, state);
       cluster.settle();
       startAgain(cluster);
-      assert.match(cluster.reasonOf("db"), /^volume data on host-a was (locked|replaced) .*volume use data host-a"$/);
+      assert.match(
+        cluster.reasonOf("db"),
+        /^volume data on host-a was (locked|replaced) .*volume use data host-a", or start/,
+      );
       cluster.use("data", "a");
       cluster.settle(10_000);
       assert.equal(cluster.first("db").nodeId, "a");

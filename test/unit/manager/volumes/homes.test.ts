@@ -189,7 +189,10 @@ test("a new service goes to the one copy that has data, and waits for a choice a
   for (const id of ["a", "b"]) cluster.addCopy("other", id);
   cluster.createService("other", specOf("other", [local("other")]));
   cluster.settle();
-  assert.match(cluster.reasonOf("other"), /^volume other has data on host-a, host-b: choose the right copy/);
+  assert.match(
+    cluster.reasonOf("other"),
+    /^volume other has data on host-a, host-b: .*use other host-a".*use other host-b"$/,
+  );
 });
 
 test("a volume that was created with a device on some nodes gets no home, and its task stays on those nodes", () => {

@@ -111,7 +111,7 @@ test("while the home is down, the task waits under both policies and the replica
     cluster.lose("a");
     cluster.settle();
     cluster.settle(3_600_000);
-    assert.match(cluster.reasonOf("db"), /which is down: .*"tsswarm volume failover data"/);
+    assert.match(cluster.reasonOf("db"), /which is down: .*"tsswarm volume failover data --force"/);
     assert.deepEqual(cluster.jobs(), ["replicate b"]);
     assert.deepEqual(healthOf(cluster), ["the replica of volume data on host-b is about an hour old"]);
   }
@@ -136,7 +136,7 @@ test("a service whose nodes each have their own copy gets a warning and no repli
 test("a forced failover replaces the task at once, and the returning node becomes the replica", () => {
   const cluster = running();
   const old = cluster.first("db");
-  assert.throws(() => cluster.failover("data", { force: true }), /is available: .*"tsswarm volume move data NODE"/);
+  assert.throws(() => cluster.failover("data", { force: true }), /is available: .*"tsswarm volume move data host-b"/);
   assert.throws(() => cluster.use("data", "b"), /is a replica: .*volume failover data --node host-b/);
   cluster.lose("a", true);
   cluster.settle(90_000);

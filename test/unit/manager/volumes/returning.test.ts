@@ -110,5 +110,5 @@ test("a new service joins the home that is in use, and waits for a choice among 
   for (const id of ["two", "app"]) cluster.removeService(id);
   cluster.createService("db", specOf("db", [DATA]));
   cluster.settle();
-  assert.match(cluster.reasonOf("db"), /^volume data has data on host-a, host-b: choose/);
+  assert.match(cluster.reasonOf("db"), /^volume data has data on host-a, host-b: use the copy/);
 });

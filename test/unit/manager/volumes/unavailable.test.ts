@@ -32,7 +32,7 @@ function database(policy: VolumePolicy | "upgraded" = VolumePolicy.WAIT): Volume
 type Change = (cluster: VolumeCluster) => void;
 const TROUBLES: Readonly<Record<string, readonly [Change, Change, RegExp]>> = {
   down: [(c) => c.lose("a"), (c) => c.bringBack("a"), /which is down: bring host-a back/],
-  drained: [(c) => c.setAvailability("a", DRAIN), (c) => c.setAvailability("a", ACTIVE), /which is drained: run/],
+  drained: [(c) => c.setAvailability("a", DRAIN), (c) => c.setAvailability("a", ACTIVE), /which is drained: activate/],
   "no longer eligible": [(c) => label(c, "a", {}), (c) => label(c, "a", { db: "yes" }), /constraints exclude/],
 };
 
@@ -43,7 +43,10 @@ for (const [name, [begin, end, reason]] of Object.entries(TROUBLES)) {
     begin(cluster);
     cluster.settle();
     assert.equal(cluster.first("db").id, task.id);
-    assert.match(cluster.reasonOf("db"), /^volume data is on host-a, .*tsswarm volume use data NODE/);
+    assert.match(
+      cluster.reasonOf("db"),
+      /^volume data is on host-a, .*, or (start on an empty volume|leave the data behind) with "tsswarm /,
+    );
     assert.match(cluster.reasonOf("db"), reason);
     const told = await why({ store: cluster.store, clock: new ManualClock() }, { ref: "db" }, LOCAL);
     assert.equal(told.tasks[0]?.reason, cluster.reasonOf("db"));

@@ -42,7 +42,7 @@ test("drain --plan shows what would happen to each task, and changes nothing", a
   cluster.start("web", [], { replicas: 3 });
   const { version } = cluster.view;
   const plan = await run("node drain --plan a");
-  assert.match(plan.out, /^= +db\.1 +host-a +volume data is on host-a, which is drained: run /m);
+  assert.match(plan.out, /^= +db\.1 +host-a +volume data is on host-a, which is drained: activate /m);
   assert.match(plan.out, /^~ +web\.\d +host-a -> host-[bc]$/m);
   assert.match(plan.out, /Tasks: 1 kept, 1 replaced\. Nothing was changed\.\n$/);
   assert.match(plan.err, /^db\.1 keeps running on host-a, .*--force/);

@@ -39,6 +39,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   getTunnel: [{}],
   listNodes: [ALL],
   getNode: [{ ref: "m1" }],
+  listVolumeOperations: [{}],
   listClusterVolumes: [{ ...ALL, sizes: true }],
   listBackupStates: [{ destination: "" }],
   listNetworks: [ALL],

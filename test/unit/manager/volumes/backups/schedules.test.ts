@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { BackupPass } from "../../../../../manager/volumes/backups/backup-pass.ts";
-import { lastBackupOf } from "../../../../../manager/volumes/backups/history.ts";
+import { lastBackupOf } from "../../../../../manager/volumes/backups/last-backup.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { BackupRetention, BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";

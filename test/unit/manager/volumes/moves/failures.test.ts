@@ -4,13 +4,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { updateNode } from "../../../../../manager/control/nodes/nodes.ts";
 import { planDrainMoves } from "../../../../../manager/control/plan/moves.ts";
-import { useVolume } from "../../../../../manager/control/volumes/use.ts";
 import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
-import { UseVolumeRequest, VolumeDisk, VolumeDisk_State } from "../../../../../proto/gen/volumes.ts";
+import { VolumeDisk, VolumeDisk_State } from "../../../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob } from "../../../../../proto/model/volume/objects.ts";
@@ -156,6 +155,7 @@ test("a task that cannot start on the target fails the move with the way back, w
   const cluster = database();
   const id = cluster.move("data", "b");
   cluster.reach(id, STARTING);
+  while (cluster.disks.get("b.data") === undefined) cluster.step();
   assert.throws(() => cluster.cancel("data"), /already on host-b/);
   cluster.fate = ({ nodeId, status }) =>
     nodeId === "b" && status.state === TaskState.STARTING ? TaskState.FAILED : undefined;
@@ -281,17 +281,31 @@ test("removing the source fails a move before the commit, and the task never sta
   }
 });
 
-test("after the target is lost at the commit, the task waits until the source's copy is chosen", () => {
-  for (const lose of ["lose", "removeNode"] as const) {
+const BEFORE_ACTIVATION: Readonly<Record<string, (cluster: MoveCluster) => void>> = {
+  "node host-b is down": (cluster) => cluster.lose("b"),
+  "node host-b was removed": (cluster) => cluster.removeNode("b"),
+  "it was cancelled": (cluster) => cluster.cancel("data"),
+  "the disk is full": (cluster) => {
+    cluster.jobFate = ({ nodeId }) => (nodeId === "b" ? "the disk is full" : undefined);
+  },
+};
+
+for (const [error, cause] of Object.entries(BEFORE_ACTIVATION))
+  test(`a committed move that fails because ${error} returns to the source, and does not finish later`, () => {
     const cluster = database();
     const id = cluster.move("data", "b");
     cluster.reach(id, STARTING);
-    cluster[lose]("b");
+    cause(cluster);
     cluster.settle();
-    assert.match(cluster.moveOf(id).error, /"tsswarm volume use data host-a"$/);
-    assert.deepEqual(cluster.running("db"), []);
-    cluster.commit((tx) => useVolume(tx, UseVolumeRequest.create({ name: "data", nodeRef: "a" })));
-    cluster.settle();
+    assert.deepEqual([cluster.moveOf(id).error, cluster.moveOf(id).committed], [error, false]);
     assert.equal(cluster.first("db").nodeId, "a");
-  }
-});
+    if (cluster.view.nodes.get("b") === undefined) return;
+    cluster.jobFate = () => undefined;
+    cluster.bringBack("b");
+    cluster.nowMs += 120_000;
+    cluster.settle();
+    assert.deepEqual([cluster.copies("data"), cluster.disks.has("b.data")], [["a: db"], false]);
+    cluster.move("data", "b");
+    cluster.settle();
+    assert.equal(cluster.first("db").nodeId, "b");
+  });

@@ -174,7 +174,7 @@ test("a move resolves an update whose new constraint excludes the home", () => {
   const cluster = database();
   cluster.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id==c"] }));
   while (cluster.run() || cluster.step());
-  assert.match(cluster.reasonOf("db"), /constraints exclude: .*"tsswarm volume move data NODE"/);
+  assert.match(cluster.reasonOf("db"), /constraints exclude: .*"tsswarm volume move data host-c"/);
   cluster.reach(cluster.move("data", "c"), COMPLETE);
   assert.equal(cluster.first("db").nodeId, "c");
 });
@@ -210,14 +210,17 @@ function describe(cluster: MoveCluster, id: string, change: object): void {
 }
 
 const REJECTED: readonly (readonly [(cluster: MoveCluster) => void, RegExp])[] = [
-  [(c) => c.lose("a"), /node host-a is down/],
+  [(c) => c.lose("a"), /host-a, which is down: bring host-a back/],
   [(c) => c.lose("b"), /node host-b takes no tasks .*bring node host-b back/],
   [(c) => c.setAvailability("b", NodeSpec_Availability.PAUSE), /make node host-b active/],
   [(c) => describe(c, "b", { engineVersion: "0.2.0" }), /host-b runs a release older than/],
   [(c) => describe(c, "a", { volumeSupport: { rsync: false, restic: true, btrfs: true, drivers: [] } }), /lacks rsync/],
   [(c) => c.addCopy("data", "b"), /host-b already has another volume data/],
   [(c) => c.addCopy("data", "c", { homeOf: ["gone"] }), /has copies on host-a, host-c: choose one with --from/],
-  [(c) => c.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id!=b"] })), /constraint node\.id!=b is not met/],
+  [
+    (c) => c.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id!=b"] })),
+    /constraint node\.id!=b is not met/,
+  ],
   [(c) => c.updateService("db", (spec) => ({ ...spec, minAvailable: 1 })), /--min-available/],
   [(c) => c.createService("web", specOf("web", [DATA], { replicas: 2 })), /web has its own copy of volume data/],
   [(c) => c.move("data", "c"), /volume data is being moved to host-c/],

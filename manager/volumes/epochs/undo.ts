@@ -1,0 +1,47 @@
+// Takes back a move or a failover whose node has not activated all of its copies, so that it cannot finish later.
+
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { isTerminal } from "../../../proto/model/task/state.ts";
+import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { isPlaceholder } from "../../../proto/model/volume/move.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { mountsAny } from "../moves/tasks.ts";
+import { activateCopy } from "./activate.ts";
+import { epochJobsOf } from "./jobs.ts";
+
+/** Whether an activation is still pending, and no task can have written to the copies that are already active. */
+export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
+  const wasUsed = ({ activation, name, nodeId }: NormalizedVolumeCopy): boolean =>
+    tx.tasks
+      .byNode(nodeId)
+      .filter((task) => !isTerminal(task.status.state) || task.endedAtMs >= (activation?.epoch ?? 0) * 1_000)
+      .some((task) => !isPlaceholder(task) && mountsAny(task, [name]));
+  // A restored state does not know what happened after its backup.
+  if (restoreHoldOf(tx) !== undefined || !copies.some(awaitsActivation)) return false;
+  return copies.every((copy) => awaitsActivation(copy) || !wasUsed(copy));
+}
+
+/** Whether its node had the copy when it last reported. */
+export function isIntact(tx: ReadTx, { missing, nodeId, reported }: NormalizedVolumeCopy): boolean {
+  return reported && !missing && tx.nodes.get(nodeId) !== undefined;
+}
+
+/**
+ * Gives the services back to `previous`. Its new epoch also outranks an activation that the node has done but not yet
+ * reported. If `previous` is lost, they stay with `copy` and wait, so that none starts empty.
+ */
+export function undoActivation(
+  tx: WriteTx,
+  { copy, previous }: { readonly copy: NormalizedVolumeCopy; readonly previous: NormalizedVolumeCopy | undefined },
+): void {
+  if (previous !== undefined && isIntact(tx, previous)) {
+    activateCopy(tx, previous, { services: copy.homeOf, replaces: [copy], now: tx.atMs });
+    if (!copy.reported) tx.volumes.remove(copy.id);
+    // A volume that only has the same name must not be retired.
+    else if (copy.disk === undefined) tx.volumes.update({ ...copy, homeOf: [], activation: undefined, hasData: false });
+  } else if (awaitsActivation(copy)) {
+    for (const { id } of epochJobsOf(tx, copy)) tx.volumeJobs.remove(id);
+    tx.volumes.update({ ...copy, activation: undefined });
+  }
+}

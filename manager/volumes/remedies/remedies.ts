@@ -1,0 +1,147 @@
+// What an operator can do about a volume that tasks cannot reach. All advice on such a volume comes from here.
+// Invariant: the advice does not depend on the time, because it is stored in tasks and alerts.
+
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
+import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { needsOperator } from "../../../proto/model/volume/wait.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { hostOf, isHome } from "../copies.ts";
+import { relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
+import { hasReplicas, servicesOn } from "../replicas/desired.ts";
+import {
+  type Remedy,
+  choices,
+  failovers,
+  restores,
+  moves,
+  nodeArgument,
+  nodesFor,
+  hasSeveralHomes,
+} from "./options.ts";
+
+interface Situation {
+  /** The service that needs the copy, possibly with a spec that is only proposed. */
+  readonly service?: NormalizedService;
+  /** The policy lets the tasks start without their data. */
+  readonly startsEmpty?: boolean;
+  /** The operator is draining the copy's node, and does not want it back. */
+  readonly isDraining?: boolean;
+}
+
+/** Returns the remedies that apply, the least destructive first. */
+export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: Situation = {}): readonly Remedy[] {
+  const { isDraining = false, service, startsEmpty = false } = situation;
+  const nodes = nodesFor(tx, copy, service);
+  const fit = tx.volumes.byName(copy.name).filter(({ nodeId }) => nodes.some(({ id }) => id === nodeId));
+  const isUsable = (each: NormalizedVolumeCopy): boolean => (whyLost(tx, each) ?? whyBlocked(tx, each)) === undefined;
+  if (isUsable(copy)) {
+    const others = fit.filter(({ id }) => id !== copy.id);
+    const harmless = isDraining ? [draining(tx, copy)] : withoutLoss(tx, copy, nodes);
+    return [...harmless, ...choices(tx, others), ...leavingBehind(tx, service)];
+  }
+  // The data is safe elsewhere, and this copy is only in the way.
+  if (!isHome(copy) && relativesOf(tx, copy).some(isUsable)) return [...choices(tx, [copy]), removal(tx, copy)];
+  return [
+    ...waiting(tx, copy),
+    ...failovers(tx, copy),
+    ...restores(tx, copy, startsEmpty),
+    ...choices(tx, fit),
+    ...(startsEmpty ? [] : [isHome(copy) ? forgetting(tx, copy) : removal(tx, copy)]),
+  ];
+}
+
+/** The remedies as text. For a deployer's volume, it says which of them need an admin. */
+export function adviceFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: Situation = {}): string {
+  const isDeployed = servicesOn(tx, copy).some(({ spec }) =>
+    spec.task.container.mounts.some(({ volumeStack }) => volumeStack !== undefined),
+  );
+  return adviceText(
+    remediesFor(tx, copy, situation).map((remedy) =>
+      isDeployed && remedy.command !== undefined && remedy.isForDeployers !== true
+        ? { ...remedy, action: `have an admin ${remedy.action}` }
+        : remedy,
+    ),
+  );
+}
+
+export function adviceText(remedies: readonly Remedy[]): string {
+  const texts = remedies.map(({ action, command }) => (command === undefined ? action : `${action} with "${command}"`));
+  const last = texts.pop() ?? 'see "tsswarm volume ls --cluster"';
+  return texts.length === 0 ? last : `${texts.join(", ")}, or ${last}`;
+}
+
+/** Says why the copy's data cannot be reached, or returns undefined. */
+export function whyLost(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
+  const node = tx.nodes.get(copy.nodeId);
+  const host = hostOf(tx, copy);
+  if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster`;
+  if (node.status.state === NodeStatus_State.DOWN) return `volume ${copy.name} is on ${host}, which is down`;
+  return copy.missing ? `volume ${copy.name} is missing on ${host}` : undefined;
+}
+
+/** `whyLost` with the advice. */
+export function explainLost(tx: ReadTx, copy: NormalizedVolumeCopy, situation: Situation = {}): string | undefined {
+  const reason = whyLost(tx, copy);
+  return reason && `${reason}: ${adviceFor(tx, copy, situation)}`;
+}
+
+/** `whyBlocked` with the advice, unless the copy only waits for an operation, or the advice belongs to its lost home. */
+export function explainBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
+  const reason = whyBlocked(tx, copy);
+  const isSpare = relativesOf(tx, copy).some((other) => isHome(other) && (whyLost(tx, other) ?? whyBlocked(tx, other)));
+  return reason !== undefined && needsOperator(reason) && (isHome(copy) || !isSpare)
+    ? `${reason}: ${adviceFor(tx, copy)}`
+    : reason;
+}
+
+function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
+  const wait = (action: string): readonly Remedy[] => [{ kind: "wait", action }];
+  const status = tx.nodes.get(copy.nodeId)?.status;
+  const host = hostOf(tx, copy);
+  if (status === undefined || status.message === LEFT_MESSAGE)
+    return wait(`join ${host} again if it still has the data`);
+  if (status.state === NodeStatus_State.DOWN) return wait(`bring ${host} back`);
+  if (copy.missing) return wait("put its directory back");
+  if (awaitsActivation(copy)) return wait(`fix that on ${host}`);
+  const isBehind = diskStateOf(copy) !== VolumeDisk_State.ACTIVE || isOutdated(tx, copy);
+  return isBehind ? wait("bring back the node with the newer copy") : [];
+}
+
+/** For an intact copy on a node that does not take the tasks. */
+function withoutLoss(tx: ReadTx, copy: NormalizedVolumeCopy, nodes: readonly NormalizedNode[]): readonly Remedy[] {
+  const availability = tx.nodes.get(copy.nodeId)?.spec.availability;
+  if (availability === NodeSpec_Availability.ACTIVE)
+    return [{ kind: "wait", action: "change the constraints or the node's labels" }, ...moves(tx, copy, nodes)];
+  const node = nodeArgument(tx, copy);
+  return [
+    { kind: "wait", action: "activate the node", command: `tsswarm node update --availability active ${node}` },
+    ...(availability === NodeSpec_Availability.DRAIN ? [draining(tx, copy)] : moves(tx, copy, nodes)),
+  ];
+}
+
+function draining(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {
+  return {
+    kind: "move",
+    action: "move the data",
+    command: `tsswarm node drain --move-volumes ${nodeArgument(tx, copy)}`,
+  };
+}
+
+function leavingBehind(tx: ReadTx, service: NormalizedService | undefined): readonly Remedy[] {
+  if (service === undefined || hasReplicas(tx, service)) return [];
+  const command = `tsswarm service update --on-volume-unavailable empty ${service.spec.name}`;
+  return [{ kind: "forget", action: "leave the data behind", command, isForDeployers: true }];
+}
+
+function forgetting(tx: ReadTx, home: NormalizedVolumeCopy): Remedy {
+  const node = hasSeveralHomes(tx, home) ? ` --node ${nodeArgument(tx, home)}` : "";
+  return { kind: "forget", action: "start on an empty volume", command: `tsswarm volume forget ${home.name}${node}` };
+}
+
+export function removal(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {
+  return { kind: "forget", action: `remove it on ${hostOf(tx, copy)}`, command: `tsswarm volume rm ${copy.name}` };
+}

@@ -1,0 +1,198 @@
+// Growths, failovers and mounts that failed, were cancelled or were rejected change nothing, then or later.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { createControl } from "../../../../manager/control/create-control.ts";
+import { findDeployment } from "../../../../manager/control/stack/watch.ts";
+import { BackupSchedules } from "../../../../proto/gen/backup-specs.ts";
+import { type Deployment, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
+import { BackupCluster } from "../../../support/backup-cluster.ts";
+import { replicated } from "../../../support/epoch-cluster.ts";
+import { LOCAL } from "../../../support/network-control.ts";
+import { commandsIn, runLine, runOk } from "../../../support/run-advice.ts";
+import { specOf } from "../../../support/volume-cluster.ts";
+
+const GIB = 2 ** 30;
+const GROW = "tsswarm service update --mount-add src=data,dst=/data,volume-opt=size=2G,volume-opt=replicas=2 db";
+
+async function database(t: TestContext, names: readonly string[] = ["data"]): Promise<BackupCluster> {
+  const cluster = await BackupCluster.open(t);
+  cluster.start(
+    "db",
+    names.map((name) => replicated(name)),
+  );
+  await cluster.pass(60_000);
+  return cluster;
+}
+
+/** Removes every fault, and gives a new leader time to retry. */
+async function recover(cluster: BackupCluster): Promise<void> {
+  cluster.broken.clear();
+  cluster.silent.clear();
+  for (const { id } of cluster.view.nodes.all()) cluster.bringBack(id);
+  cluster.newLeader();
+  for (let round = 0; round < 3; round += 1) await cluster.pass(120_000);
+  assert.equal(await pending(cluster), "");
+}
+
+async function pending(cluster: BackupCluster): Promise<string> {
+  return (await cluster.ok("operations --format {{.Volume}},{{.Operation}},{{.Node}}")).trim();
+}
+
+test("a growth that fails rolls the update back before it touches a task, and can be repeated", async (t) => {
+  const cluster = await database(t);
+  const { id } = cluster.first("db");
+  cluster.broken.set("a", "no space");
+  const { code, err } = await runLine(cluster, GROW);
+  assert.match(err, /rolled back because volume data could not grow to 2GiB on host-a: no space/);
+  await recover(cluster);
+  assert.deepEqual([code, cluster.disks.get("a.data")?.capacityBytes, cluster.first("db").id], [1, GIB, id]);
+  await runOk(cluster, GROW);
+  assert.equal(cluster.disks.get("a.data")?.capacityBytes, 2 * GIB);
+});
+
+test("a failed growth does not start a service that is scaled to 0", async (t) => {
+  const cluster = await database(t);
+  await runOk(cluster, "tsswarm service scale db=0");
+  cluster.broken.set("a", "no space");
+  const { code, err } = await runLine(cluster, GROW);
+  assert.match(err, /could not grow/);
+  await recover(cluster);
+  assert.deepEqual([code, cluster.running("db")], [1, []]);
+  await runOk(cluster, "tsswarm service scale db=1");
+  assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);
+});
+
+const ENDINGS: Readonly<Record<string, (cluster: BackupCluster) => unknown>> = {
+  "it was cancelled": (cluster) => cluster.ok("cancel data"),
+  "timed out": (cluster) => cluster.pass(600_000),
+  "the node is down": (cluster) => cluster.lose("a"),
+};
+
+for (const [error, end] of Object.entries(ENDINGS))
+  test(`a pending growth is listed until it ends with "${error}"`, async (t) => {
+    const cluster = await database(t);
+    cluster.silent.add("a");
+    await runOk(cluster, `${GROW} --detach`);
+    assert.equal(await pending(cluster), "data,growth,host-a");
+    await end(cluster);
+    await cluster.pass();
+    assert.equal(cluster.view.services.get("db")?.updateStatus?.reason.split(": ").at(-1), error);
+    await recover(cluster);
+    assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);
+  });
+
+test("a growth that fails rolls a stack back", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const deploy = async (size: string): Promise<Deployment> => {
+    const services = [{ ...StackService.create(), spec: specOf("shop_db", [replicated("shop_data", { size })]) }];
+    const messages = stackMessages({ ...StackSpec.create({ name: "shop" }), services }, {});
+    await Array.fromAsync(createControl(cluster.deps).deployStack(messages, LOCAL));
+    for (let round = 0; round < 5; round += 1) await cluster.pass(10_000);
+    return findDeployment(cluster.view, { stack: "shop", requestId: "" });
+  };
+  assert.equal((await deploy("1G")).state, DeploymentState.COMPLETE);
+  cluster.broken.set("a", "no space");
+  const { reason, state } = await deploy("2G");
+  assert.match(reason, /volume shop_data could not grow .*no space/);
+  await recover(cluster);
+  assert.deepEqual([state, cluster.disks.get("a.shop_data")?.capacityBytes], [DeploymentState.ROLLED_BACK, GIB]);
+});
+
+test("a failover whose command fails leaves the old home current", async (t) => {
+  const cluster = await database(t, ["data", "logs"]);
+  cluster.lose("a");
+  cluster.broken.set("b", "I/O error");
+  const { code, err } = await runLine(cluster, "tsswarm volume failover data --force");
+  assert.match(err, /the failover failed and was cancelled: .*I\/O error/);
+  await recover(cluster);
+  assert.deepEqual([code, cluster.first("db").nodeId], [1, "a"]);
+  for (const name of ["data", "logs"]) assert.deepEqual(cluster.states(name), ["a: active", "b: replica"]);
+});
+
+test("a cancelled failover loses to the old home even if the node had promoted the replica", async (t) => {
+  const cluster = await database(t);
+  cluster.lose("a");
+  cluster.silent.add("b");
+  await cluster.ok("failover data --force --detach");
+  const epoch = cluster.view.volumes.get("b.data")?.activation?.epoch ?? 0;
+  cluster.setDisk("b.data", { state: VolumeDisk_State.ACTIVE, epoch });
+  await cluster.ok("cancel data");
+  await recover(cluster);
+  assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);
+});
+
+for (const loss of ["lose", "removeNode"] as const)
+  test(`after a cancelled failover the task waits, and the advised failover works (${loss})`, async (t) => {
+    const cluster = await database(t);
+    cluster[loss]("a");
+    cluster.silent.add("b");
+    await cluster.ok("failover data --force --detach");
+    assert.equal(await pending(cluster), "data,failover,host-b");
+    await cluster.ok("cancel data");
+    cluster.silent.clear();
+    await cluster.pass(120_000);
+    assert.equal(cluster.disks.get("b.data")?.state, VolumeDisk_State.REPLICA);
+    await runOk(cluster, commandsIn(cluster.reasonOf("db"))[0] ?? "");
+    assert.equal(cluster.first("db").nodeId, "b");
+  });
+
+test("moves and restores are listed and can be cancelled", async (t) => {
+  const cluster = await database(t);
+  await cluster.ok("backup data");
+  cluster.silent.add("c");
+  await cluster.ok("restore data --as copy --node host-c --detach");
+  await cluster.ok("move data host-c --detach");
+  assert.equal(await pending(cluster), "copy,restore,host-c\ndata,move,host-c");
+  for (const name of ["copy", "data"]) await cluster.ok(`cancel ${name}`);
+  await recover(cluster);
+  assert.deepEqual([cluster.first("db").nodeId, cluster.states("copy")], ["a", []]);
+  await cluster.fails("cancel data", /has no pending operation/);
+});
+
+/** Adds a deployer's service that wants everything different, and whose tasks the node rejects. */
+async function intrude(cluster: BackupCluster, name: string, replicas = 1): Promise<void> {
+  cluster.fate = ({ serviceId, status }) =>
+    serviceId === "intruder" && status.state < TaskState.READY ? TaskState.REJECTED : undefined;
+  const mount = { ...replicated("data", { size: "2G", replicas: "3" }), volumeStack: "shop" };
+  const backups = BackupSchedules.create({ schedules: [{ volume: "data", destination: "disk", cron: "@hourly" }] });
+  cluster.createService("intruder", specOf(name, [mount], { backups, constraints: ["node.id==a"], replicas }));
+  await cluster.pass();
+  assert.deepEqual(
+    [cluster.disks.get("a.data")?.capacityBytes, cluster.jobs(), cluster.view.backupStates.count()],
+    [GIB, ["replicate b"], 0],
+  );
+}
+
+for (const isLabelKnown of [true, false])
+  for (const replicas of [1, 2])
+    test(`a rejected mount has no say in a volume (label reported: ${isLabelKnown}, ${replicas} replicas)`, async (t) => {
+      const cluster = await database(t);
+      if (isLabelKnown) cluster.stacks.set("data", "");
+      await cluster.pass();
+      await intrude(cluster, "shop_app", replicas);
+      assert.match(await cluster.ok("use data host-a"), /the home of db\.$/m);
+      await runOk(cluster, "tsswarm volume move data host-c");
+      assert.deepEqual(cluster.view.volumes.get("c.data")?.homeOf, ["db"]);
+    });
+
+test("a rejected mount gains nothing from the name of the volume's former service", async (t) => {
+  const cluster = await database(t);
+  cluster.stacks.set("data", "");
+  await runOk(cluster, "tsswarm service rm db");
+  await intrude(cluster, "db");
+});
+
+test("a deployer's accepted mount grows an existing volume", async (t) => {
+  for (const isLabelKnown of [true, false]) {
+    const cluster = await database(t);
+    if (isLabelKnown) cluster.stacks.set("data", "shop");
+    await runOk(cluster, "tsswarm service rm db");
+    cluster.start("shop_db", [{ ...replicated("data", { size: "2G" }), volumeStack: "shop" }]);
+    assert.equal(cluster.disks.get("a.data")?.capacityBytes, 2 * GIB);
+  }
+});
