@@ -23,6 +23,7 @@ import type { ImageRights } from "../proto/model/users/images.ts";
 import type { ReservedPort } from "../proto/model/network/reserved-ports.ts";
 import type { Strict } from "../proto/model/strict.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
+import { testCommandRunner } from "./engine/test-command.ts";
 import { RedisSink } from "./redis/sink.ts";
 import { CacheRecords } from "./builder/cache/records.ts";
 import { openBuilder } from "./builder/open.ts";
@@ -409,6 +410,7 @@ export async function openAgentComponents(
     volumes,
     restic,
     containers: () => engine.list(),
+    runTestCommand: testCommandRunner({ engine, images: deps.images, clock }),
     stateDir,
     runDir,
     clock,

@@ -17,14 +17,17 @@ import type { ImageConfig } from "./spec/process.ts";
  * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the
  * container releases them.
  */
-export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "requiredVolumes" | "spec" | "title">>(
+export async function withVolumes<
+  Request extends Pick<ContainerRequest, "id" | "isOfBuild" | "requiredVolumes" | "spec" | "title">,
+>(
   request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
 ): Promise<Request> {
   const { id, requiredVolumes: required, spec, title } = request;
   const requested = spec.mounts;
-  const mounts = [...requested, ...imageVolumes(requested, Object.keys(image.config.config?.Volumes ?? {}))];
+  const declared = request.isOfBuild === true ? [] : Object.keys(image.config.config?.Volumes ?? {});
+  const mounts = [...requested, ...imageVolumes(requested, declared)];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
   const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);

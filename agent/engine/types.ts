@@ -22,7 +22,7 @@ export interface Engine {
   findExec(id: string): EngineExec;
 }
 
-/** Build containers are removed at daemon start. */
+/** "build" also covers restore tests. Such containers get no image volumes, and are removed at daemon start. */
 export type Owner = "person" | "task" | "build";
 
 export type NormalizedConfig = { readonly [Key in keyof ContainerConfig]-?: NonNullable<ContainerConfig[Key]> };

@@ -2,7 +2,7 @@
 // replaced it waits in .staged/<id>.old, so that a crash leaves either the old or the new one.
 
 import { mkdir, readFile, readdir, rename, rm, statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { isDiskFull, wrapDiskFullError } from "../../proto/base/disk-full.ts";
@@ -90,14 +90,11 @@ export class StagedCopies implements VolumeStaging {
   }
 
   async keepOnly(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    const remove = async (path: string): Promise<void> => {
-      if (!(await exists(path))) return;
-      const record = await readVolume(path);
-      if (record !== "damaged") await (await this.#catalog.backends.of(record)).detach({ record, path }, signal);
-      await this.#catalog.discard(path);
-    };
-    for (const id of await this.#entries())
-      if (!ids.has(id) && !id.endsWith(OLD)) await this.#lock.run(id, () => remove(join(this.#dir, id)));
+    for (const id of await this.#entries()) if (!ids.has(id) && !id.endsWith(OLD)) await this.#remove(id, signal);
+  }
+
+  remove(id: string, signal: AbortSignal): Promise<void> {
+    return this.#remove(basename(this.#path(id)), signal);
   }
 
   async checkSpace(needBytes: number, what: string): Promise<void> {
@@ -150,6 +147,16 @@ export class StagedCopies implements VolumeStaging {
     }
     if (replaces) await catalog.discard(old);
     await rm(join(path, COMPLETE), { force: true });
+  }
+
+  #remove(entry: string, signal: AbortSignal): Promise<void> {
+    const path = join(this.#dir, entry);
+    return this.#lock.run(entry, async () => {
+      if (!(await exists(path))) return;
+      const record = await readVolume(path);
+      if (record !== "damaged") await (await this.#catalog.backends.of(record)).detach({ record, path }, signal);
+      await this.#catalog.discard(path);
+    });
   }
 
   #entries(): Promise<readonly string[]> {

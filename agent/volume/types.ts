@@ -3,6 +3,7 @@
 import type { Duplex } from "node:stream";
 import type {
   ActivateWork,
+  RestoreTestCommand,
   RetireWork,
   VolumeJob,
   VolumeJobAssignment,
@@ -36,6 +37,9 @@ export interface JobHandler {
 
 /** Calls `read` with a directory that holds the volume as it was at one instant, and removes it afterwards. */
 export type WithSnapshot = <T>(name: string, read: (dir: string) => Promise<T>, signal: AbortSignal) => Promise<T>;
+
+/** Runs a restore test's command on the files in `dir`, and rejects unless it succeeds. No container remains. */
+export type RunTestCommand = (command: RestoreTestCommand, dir: string, signal: AbortSignal) => Promise<void>;
 
 /** A volume, or a staged copy, and its directory. `<path>/_data` is what containers mount. */
 export interface StoredVolume {
@@ -138,6 +142,8 @@ export interface VolumeStaging {
   readonly isComplete: (id: string) => Promise<boolean>;
   /** Deletes all other staged copies. Nothing may be writing to them. */
   readonly keepOnly: (ids: ReadonlySet<string>, signal: AbortSignal) => Promise<void>;
+  /** Deletes one, if it exists. */
+  readonly remove: (id: string, signal: AbortSignal) => Promise<void>;
   /** Throws ResourceExhausted if that many more bytes would leave the disk nearly full. `what` is such as "volume db". */
   readonly checkSpace: (needBytes: number, what: string) => Promise<void>;
   /** A new path on the same disk. Whatever is left there is deleted when the daemon starts. */

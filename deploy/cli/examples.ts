@@ -43,6 +43,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],
     ["Put a running stack back to its newest backups", "tsswarm volume restore --stack shop --overwrite --stop"],
     ["Restore an older backup beside it", "tsswarm volume restore data --backup 4f2a91c0 --as data-old"],
+    ["Test the newest backup, while the service runs", "tsswarm volume restore data --test"],
   ],
   "route ca": [["Save the CA that clients must trust", "tsswarm route ca > internal-ca.pem"]],
   "route retry": [["Order again after fixing the host's DNS record", "tsswarm route retry shop.example.com"]],

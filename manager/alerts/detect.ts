@@ -20,6 +20,7 @@ import {
   moveFailed,
   nextReplicaTrouble,
   replicaTrouble,
+  restoreTestFailed,
 } from "../../proto/model/monitoring/volume-conditions.ts";
 import type { AlertEvent } from "../../proto/model/monitoring/webhook.ts";
 import { overdueAtMs } from "../../proto/model/volume/backup-health.ts";
@@ -97,6 +98,11 @@ export const CHECKS: readonly Check[] = [
     nextAtMs: (view, name, now) => nextReplicaTrouble(volumeNamed(view, name), now),
   },
   {
+    event: "restore-test-failed",
+    objectType: "volume",
+    find: (view, name) => restoreTestFailed(view.restoreTests.byVolume(name)),
+  },
+  {
     event: "move-failed",
     objectType: "volume",
     find: (view, name) => moveFailed(name, view.volumes.byName(name).length === 0 ? [] : view.volumeMoves.all()),
@@ -133,6 +139,7 @@ export function affectedObjects({ kind, object }: StoreEvent): readonly Subject[
   if (kind === "deployment") return [{ type: "stack", id: object.stack }];
   if (kind === "task") return suggestsCrashLoop(object) ? [{ type: "service", id: object.serviceId }] : [];
   if (kind === "backupState") return [{ type: "backup", id: object.id }];
+  if (kind === "restoreTest") return [volume(object.volume)];
   if (kind === "volume") return [volume(object.name)];
   return kind === "volumeMove" ? object.volumes.map(volume) : [];
 }

@@ -36,6 +36,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "backup-overdue": { firing: "is overdue", resolved: "is no longer overdue" },
   replica: { firing: "has an outdated or missing replica", resolved: "no longer has an outdated or missing replica" },
   "move-failed": { firing: "failed to move", resolved: "no longer has a failed move" },
+  "restore-test-failed": { firing: "failed its restore test", resolved: "no longer has a failed restore test" },
   "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
 

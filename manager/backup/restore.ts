@@ -14,6 +14,7 @@ import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import type { RestoreGroupRequest } from "../types.ts";
 import { IDLE } from "../volumes/backups/runs.ts";
+import { cancelTest } from "../volumes/restore-tests/runs.ts";
 import { type Backup, decodeBackup } from "./format.ts";
 import { decryptBackup } from "./encryption.ts";
 import type { BootstrapResult } from "../membership/bootstrap.ts";
@@ -129,6 +130,7 @@ async function beginNewSeries(draft: Store, random: Random): Promise<void> {
 /** A volume restore that was in progress must not overwrite data that is now newer than its backup. */
 export async function endBackupWork(draft: Store): Promise<void> {
   const error = "the cluster's state was restored while it was in progress";
+  for (const test of draft.view().restoreTests.all()) await draft.update((tx) => cancelTest(tx, test, error));
   for (const restore of draft.view().volumeRestores.all().filter(isRestoring))
     await draft.update((tx) => endRestore(tx, restore, { error, now: tx.atMs }));
   for (const state of draft.view().backupStates.all())

@@ -20,6 +20,12 @@ import { workerSetting } from "../../proto/model/redis/worker-url.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
+interface Pull {
+  readonly image: string;
+  readonly serviceId: string;
+  readonly task?: NormalizedTask;
+}
+
 export class CredentialSet {
   readonly #nodeId: string;
   /** Credentials as last sent, by id. */
@@ -79,17 +85,20 @@ export class CredentialSet {
     const pulls = view.tasks
       .byNode(this.#nodeId)
       .filter(mayPull)
-      .flatMap((task) => imagesOf(task.spec.container).map(({ image }) => ({ image, task })));
-    const byImage = Map.groupBy(pulls, ({ image }) => image);
+      .flatMap((task) =>
+        imagesOf(task.spec.container).map(({ image }) => ({ image, serviceId: task.serviceId, task })),
+      );
+    const byImage = Map.groupBy<string, Pull>([...pulls, ...testPulls(view, this.#nodeId)], ({ image }) => image);
     for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
-      const pulling = images.flatMap(([, each]) => each.map(({ task }) => task));
+      const pulling = images.flatMap(([, each]) => each);
+      const tasks = pulling.flatMap(({ task }) => task ?? []);
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
       const shared = [...logins.filter(isClusterCredential), ...fallbackCredentials(logins)];
       const sent = knowsServices
         ? [...own, ...shared]
-        : [...rotateCredentials([...own, ...shared], pulling), ...shared, ...own].slice(0, 1);
+        : [...rotateCredentials([...own, ...shared], tasks), ...shared, ...own].slice(0, 1);
       for (const login of sent) wanted.set(login.id, login);
     }
     return wanted;
@@ -118,6 +127,14 @@ function rotateCredentials(
   if (first === undefined) return [];
   const cycle = [first, ...rest.filter(isClusterCredential), ...rest.filter((login) => !isClusterCredential(login))];
   return [cycle[task.quickFailures % cycle.length] ?? first];
+}
+
+/** A restore test needs the service's image even if the node has none of its tasks. */
+function testPulls(view: ReadTx, nodeId: string): readonly Pull[] {
+  return view.volumeJobs
+    .byNode(nodeId)
+    .flatMap(({ work }) => (work?.$case === "restoreTest" ? (work.value.command ?? []) : []))
+    .map(({ container, serviceId }) => ({ image: container?.image ?? "", serviceId }));
 }
 
 function mayPull({ desiredState, kept, status }: NormalizedTask): boolean {

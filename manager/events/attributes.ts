@@ -22,6 +22,7 @@ import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
 import { ROLE_NAMES } from "../../proto/model/users/user.ts";
+import { restoreTestStatusOf } from "../../proto/model/volume/restore-test.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 
 /** Undefined and empty values are omitted. */
@@ -105,6 +106,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     type: "volume_restore",
     about: { name: volume, destination: destinationName, backup: snapshotId, to: hostname, reason: error },
     facts: { state: enumValueName(VolumeRestore_Phase, phase) },
+  }),
+  restoreTest: ({ destinationName, failed, passed, running, volume }) => ({
+    type: "restore_test",
+    about: { name: volume, destination: destinationName, reason: failed?.error },
+    facts: { state: restoreTestStatusOf({ failed, passed, running }) },
   }),
   backupDestination: ({ name }) => ({ type: "backup_destination", about: { name } }),
   backupState: (state) => ({

@@ -73,7 +73,7 @@ class Simulation {
     this.#serviceIds = serviceIds;
     this.#now = clock.now();
     // A backup schedule always has a next run, so the simulation would never come to rest.
-    this.#passes = leaderPasses(() => newId(random)).filter(({ name }) => name !== "backups");
+    this.#passes = leaderPasses(() => newId(random)).filter(({ name }) => !["backups", "restore tests"].includes(name));
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 

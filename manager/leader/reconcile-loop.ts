@@ -36,6 +36,7 @@ import { RestartPass } from "../orchestrator/restart.ts";
 import { RestorePass } from "../orchestrator/restore/restore.ts";
 import { SucceedPass } from "../orchestrator/succeed.ts";
 import { UpdatePass } from "../orchestrator/update/update.ts";
+import { RestoreTestPass } from "../volumes/restore-tests/pass.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { NewId, Pass } from "../pass.ts";
 import type { RouterReports } from "../routing/reports.ts";
@@ -79,6 +80,8 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new NeedsPass(),
     new ReplicaPass(newTaskId),
     new BackupPass(newTaskId),
+    // After the backups, so that a test waits for one that is due at the same time.
+    new RestoreTestPass(newTaskId),
     new UpdatePass(
       newTaskId,
       (tx, rollback) => whyNoRollback(deps, tx, rollback),

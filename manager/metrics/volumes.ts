@@ -1,4 +1,4 @@
-// Metrics of replicas, backups and moves, computed from the store on each scrape. A cluster that has none reports none.
+// Metrics of replicas, backups and moves, computed from the store on each scrape. Empty ones are left out.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { BackupState } from "../../proto/gen/backups.ts";
@@ -6,11 +6,17 @@ import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import type { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { type MetricFamily, type MetricLabels, type MetricPoint, gauge } from "../../proto/model/monitoring/metrics.ts";
 import { type BackupHealth, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
+import { type VolumeSummary, backupSummaries } from "../../proto/model/volume/backup-summary.ts";
 import { replicaHealth } from "../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
-  const all = [...replicaFamilies(view, now), ...backupFamilies(view.backupStates.all(), now), moveFamily(view)];
+  const all = [
+    ...replicaFamilies(view, now),
+    ...backupFamilies(view.backupStates.all(), now),
+    moveFamily(view),
+    ...summaryFamilies(view, now),
+  ];
   return all.filter(({ points }) => points.length > 0);
 }
 
@@ -64,6 +70,30 @@ function backupFamilies(states: readonly BackupState[], now: UnixMs): readonly M
     ),
     gauge("tsswarm_backup_failed", "1 from a failed backup until the next success.", having("failed")),
     gauge("tsswarm_backup_overdue", "1 if a scheduled backup is late and has not failed.", having("overdue")),
+  ];
+}
+
+function summaryFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
+  const records = { copies: view.volumes.all(), states: view.backupStates.all(), tests: view.restoreTests.all() };
+  const summaries = backupSummaries(records, now);
+  const points = (valueOf: (summary: VolumeSummary) => number): readonly MetricPoint[] =>
+    summaries.map((summary) => ({ labels: { volume: summary.volume }, value: valueOf(summary) }));
+  return [
+    gauge(
+      "tsswarm_volume_last_backup_timestamp_seconds",
+      "When a volume was last backed up to any destination, or 0 if it has no backup.",
+      points(({ backedUpAtMs }) => backedUpAtMs / 1_000),
+    ),
+    gauge(
+      "tsswarm_volume_last_restore_test_timestamp_seconds",
+      "When a restore test of a volume last passed, or 0.",
+      points(({ testedAtMs }) => testedAtMs / 1_000),
+    ),
+    gauge(
+      "tsswarm_volume_restore_test_failed",
+      "1 from a failed restore test until one passes.",
+      points(({ tests }) => Number(tests.some(({ failed }) => failed !== undefined))),
+    ),
   ];
 }
 

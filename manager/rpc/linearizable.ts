@@ -42,6 +42,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listVolumeOperations",
   "listBackupDestinations",
   "listBackupStates",
+  "listBackupSummaries",
   "listBackups",
   "watchBackup",
   "listNetworks",

@@ -14,6 +14,7 @@ import {
   Task,
 } from "../../proto/gen/objects.ts";
 import { Certificate, Issuer } from "../../proto/gen/certificates.ts";
+import { RestoreTest } from "../../proto/gen/restore-tests.ts";
 import type { NormalizedCertificate, NormalizedIssuer } from "../../proto/model/routes/certificates.ts";
 import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
@@ -27,6 +28,7 @@ import {
   type NormalizedBackupState,
   type NormalizedVolumeJob,
   type NormalizedVolumeMove,
+  type NormalizedRestoreTest,
   type NormalizedVolumeRestore,
   normalizeVolumeJob,
 } from "../../proto/model/volume/objects.ts";
@@ -102,6 +104,7 @@ interface Types {
     };
   };
   readonly backupState: { readonly object: NormalizedBackupState; readonly lookups: { readonly byVolume: string } };
+  readonly restoreTest: { readonly object: NormalizedRestoreTest; readonly lookups: { readonly byVolume: string } };
   readonly volumeRestore: { readonly object: NormalizedVolumeRestore; readonly lookups: { readonly byVolume: string } };
   readonly volumeJob: {
     readonly object: NormalizedVolumeJob;
@@ -255,6 +258,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   backupState: {
     message: BackupState,
+    normalize: withMeta,
+    lookups: { byVolume: by(({ volume }) => volume) },
+    secrets: {},
+  },
+  restoreTest: {
+    message: RestoreTest,
     normalize: withMeta,
     lookups: { byVolume: by(({ volume }) => volume) },
     secrets: {},

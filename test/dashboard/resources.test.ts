@@ -80,6 +80,7 @@ test("a volume shows its node, its service and its size", async () => {
   await page.goto("/volumes");
   const volume = row(page, "Volumes", "data");
   await untilTexts(volume.getByRole("link"), ["w1", "db"]);
+  await row(page, "Backup summary", "data").getByText("No backup").waitFor();
   await volume.getByText("Home", { exact: true }).waitFor();
   await page.getByRole("button", { name: "Measure sizes" }).click();
   await volume.getByText(/^2(\.\d+)?MB$/).waitFor();

@@ -134,9 +134,9 @@ async function prepareMounts(
   signal: AbortSignal,
 ): Promise<void> {
   const { volumes } = deps;
-  const { id, config } = stored;
+  const { id, config, isOfBuild } = stored;
   retainVolumes(deps, stored, { hasEnded: true });
-  const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
+  const { spec } = await withVolumes({ id, isOfBuild, title: id, spec: config.container }, { image, volumes }, signal);
   await volumes.release(id, signal);
   // Called only to validate the mounts.
   specMounts({ spec, options: config.options }, []);

@@ -57,7 +57,8 @@ export class Activities {
   }
 }
 
-/** A backup only reads, and may take long to release its repository, so only another backup waits for it. */
+/** A backup or a test does not change the volume, and may take long to end, so only another of its kind waits for it. */
 function delays(ending: VolumeJob, next: VolumeJob): boolean {
-  return ending.volume === next.volume && (ending.work?.$case !== "backup" || next.work?.$case === "backup");
+  const kind = ending.work?.$case;
+  return ending.volume === next.volume && ((kind !== "backup" && kind !== "restoreTest") || next.work?.$case === kind);
 }

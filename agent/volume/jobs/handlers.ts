@@ -8,12 +8,13 @@ import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { Writer } from "../rsync/freeze.ts";
 import type { Restic } from "../restic/restic.ts";
-import type { JobHandler } from "../types.ts";
+import type { JobHandler, RunTestCommand } from "../types.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
   readonly containers: () => readonly Writer[];
   readonly restic: () => Promise<Restic>;
+  readonly runTestCommand: RunTestCommand;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -27,6 +28,7 @@ type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
   backup: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).backup,
   restore: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).restore,
+  restoreTest: async (deps) => (await import("../backup/restore-test.ts")).restoreTestHandler(deps),
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,

@@ -7,6 +7,7 @@ export interface VolumeActivity {
   readonly moves: readonly MoveRow[];
   readonly replicas: readonly ReplicaRow[];
   readonly backups: readonly BackupRow[];
+  readonly summaries: readonly SummaryRow[];
 }
 
 export interface Transfer {
@@ -49,4 +50,10 @@ export interface BackupRow extends ActivityRow {
   readonly sizeBytes: number;
   /** 0 without a schedule. */
   readonly dueAtMs: number;
+}
+
+/** One volume, across destinations. Its name is the ID, and a time of 0 means never. */
+export interface SummaryRow extends ActivityRow {
+  readonly backedUpAtMs: number;
+  readonly testedAtMs: number;
 }

@@ -166,7 +166,9 @@ export type VolumeBackup = Mapping<{
   pre_command_service: string;
   pre_command_timeout: string;
   keep: Mapping<Record<"last" | "hourly" | "daily" | "weekly" | "monthly" | "yearly", number>>;
+  test: VolumeTest;
 }>;
+export type VolumeTest = Mapping<Record<"schedule" | "timeout" | "service", string> & { command: Texts }>;
 export type FileObject = Resource & Mapping<Record<"file" | "environment" | "content" | "template_driver", string>>;
 export type Network = Resource &
   Mapping<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;

@@ -22,7 +22,7 @@ import {
   type Resources,
   type UpdateConfig,
 } from "../../../proto/gen/specs.ts";
-import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import type { BackupSchedule, RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import type { AutoscalePolicy } from "../../../proto/gen/route-specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
@@ -159,17 +159,21 @@ function autoscaleJson(policy: AutoscalePolicy): Json {
 }
 
 /** A tsswarm extension. */
-function backupJson({ cron, destination, keep, preCommand, timeZone, volume }: BackupSchedule): Json {
+function backupJson({ cron, destination, keep, preCommand, test, timeZone, volume }: BackupSchedule): Json {
   const schedule = {
     Volume: volume,
     Destination: destination,
     Schedule: cron,
-    ...compact({ TimeZone: timeZone, PreCommand: preCommand?.args }),
+    ...compact({ TimeZone: timeZone, PreCommand: preCommand?.args, Test: test && testJson(test) }),
   };
   if (keep === undefined) return schedule;
   const { daily, hourly, last, monthly, weekly, yearly } = keep;
   const Keep = compact({ Last: last, Hourly: hourly, Daily: daily, Weekly: weekly, Monthly: monthly, Yearly: yearly });
   return { ...schedule, Keep };
+}
+
+function testJson({ command, cron, timeZone, timeoutMs }: RestoreTestSpec): Json {
+  return compact({ Schedule: cron, TimeZone: timeZone, Command: command, Timeout: timeoutMs * 1e6 });
 }
 
 function containerJson(container: ContainerSpec): Json {

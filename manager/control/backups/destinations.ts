@@ -152,6 +152,11 @@ function checkUnused(view: ReadTx, { id, name, schedules }: NormalizedBackupDest
   }
   const backup = view.backupStates.all().find((state) => state.destinationId === id && isRunning(state));
   if (backup !== undefined) throw inUse(`wait for the backup of ${backupSubject(backup)}`);
+  for (const { running, schedule, volume } of view.restoreTests.all().filter((each) => each.destinationName === name)) {
+    if (running !== undefined) throw inUse(`wait for the test of volume ${volume}`);
+    if (schedule !== undefined)
+      throw inUse(`run "tsswarm volume restore ${volume} --from ${name} --test --schedule none"`);
+  }
   const restore = view.volumeRestores.all().find((each) => each.destinationName === name && isRestoring(each));
   if (restore !== undefined) throw inUse(`wait for the restore of volume ${restore.volume}`);
 }

@@ -23,14 +23,18 @@ export function findDestinations(view: ReadTx, name: string): readonly Normalize
 }
 
 /** An empty name means the only destination. */
-export function findDestination(view: ReadTx, name: string): NormalizedBackupDestination {
+export function findDestination(
+  view: ReadTx,
+  name: string,
+  flag: "--from" | "--to" = "--to",
+): NormalizedBackupDestination {
   const found = findDestinations(view, name);
   const [only] = found;
   if (only !== undefined && found.length === 1) return only;
   const names = found.map((destination) => destination.name).join(", ");
   throw new SwarmError(
     "InvalidArgument",
-    `the cluster has several backup destinations: choose one of ${names} with --to`,
+    `the cluster has several backup destinations: choose one of ${names} with ${flag}`,
   );
 }
 

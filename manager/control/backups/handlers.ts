@@ -7,15 +7,17 @@ import { dismissAlerts } from "./dismiss.ts";
 import { listBackupStates, listBackups } from "./list.ts";
 import { maintainDestination } from "./maintenance/handler.ts";
 import { restoreVolumes } from "./restore-many.ts";
+import { cancelRestoreTest, scheduleRestoreTest, startRestoreTest } from "./restore-tests.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
 import { setSchedule } from "./schedule.ts";
 import { startBackup } from "./start.ts";
+import { listBackupSummaries } from "./summaries.ts";
 import type { BackupDeps } from "./types.ts";
 import { watchBackup } from "./watch.ts";
 
 type BackupMethod = Extract<
   keyof ClusterControl,
-  `${string}Backup${string}` | "cancelVolumeRestore" | "restoreVolume" | "restoreVolumes"
+  `${string}Backup${string}` | `${string}RestoreTest` | "cancelVolumeRestore" | "restoreVolume" | "restoreVolumes"
 >;
 
 export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMethod> {
@@ -36,6 +38,11 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
+    startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),
+    scheduleRestoreTest: (request) => store.update((tx) => scheduleRestoreTest(deps, tx, request)),
+    cancelRestoreTest: ({ ref }) => store.update((tx) => cancelRestoreTest(deps, tx, ref)).then(() => ({})),
+    listBackupSummaries: (request, { signal }) =>
+      yieldBetweenPages(listBackupSummaries(store.view(), request, clock.now()), { clock, signal }),
     watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
   };
 }

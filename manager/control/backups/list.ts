@@ -9,10 +9,11 @@ import {
 } from "../../../proto/gen/backup-control.ts";
 import { BackupState } from "../../../proto/gen/backups.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
+import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { listedSeries } from "../../volumes/backups/series.ts";
+import { listedSeries, parseSeriesTag } from "../../volumes/backups/series.ts";
 import { findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
 import type { BackupDeps } from "./types.ts";
 
@@ -71,27 +72,7 @@ async function read(
     const repository = repositoryOf(destination);
     const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
     return {
-      backups: backups.map(
-        ({
-          capacityBytes,
-          clusterId,
-          createdAtMs,
-          entries,
-          id,
-          isDamaged = false,
-          kind,
-          node,
-          series,
-          sizeBytes,
-          stack,
-          volume: source,
-        }) => ({
-          ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume: source, destination: name },
-          ...listedSeries(series, repository),
-          isDamaged,
-          isEmpty: kind === "volume" && entries === 0,
-        }),
-      ),
+      backups: backups.map((backup) => listed(deps.store.view(), backup, destination)),
       warnings: isTruncated ? [`only the newest ${backups.length} backups in ${name} are listed`] : [],
       errors: [],
     };
@@ -100,4 +81,18 @@ async function read(
     if (!isSwarmError(error)) throw error;
     return { backups: [], warnings: [], errors: [`cannot read destination ${name}: ${errorText(error)}`] };
   }
+}
+
+function listed(view: ReadTx, backup: StoredBackup, destination: NormalizedBackupDestination): ListedBackup {
+  const { capacityBytes, clusterId, createdAtMs, entries, id, kind, node, series, sizeBytes, stack, volume } = backup;
+  const { scheduleIds } = parseSeriesTag(series);
+  const state = view.backupStates.byVolume(volume).find(({ destinationId }) => destinationId === destination.id);
+  const schedules = state?.schedules.filter((each) => scheduleIds.includes(each.id)) ?? [];
+  return {
+    ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume, destination: destination.name },
+    ...listedSeries(series, repositoryOf(destination)),
+    schedules: schedules.flatMap(({ schedule }) => schedule?.cron ?? []),
+    isDamaged: backup.isDamaged === true,
+    isEmpty: kind === "volume" && entries === 0,
+  };
 }

@@ -24,6 +24,7 @@ const SCHEDULES_MAX = 500;
 
 export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupScheduleResponse {
   const { cron, volume } = request;
+  if (request.test !== undefined) throw fieldError("test", "schedule tests with ScheduleRestoreTest");
   if (volume !== "") checkVolumeName(volume);
   const destination = findDestination(tx, request.destination);
   const { name } = destination;

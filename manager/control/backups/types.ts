@@ -2,11 +2,13 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Replacement } from "../../volumes/backups/restores.ts";
+import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import type { RepositoryActivity } from "./maintenance/activity.ts";
 
 export interface BackupDeps {
@@ -28,6 +30,10 @@ export interface BackupAccess {
   readonly stacksOf: (view: ReadTx) => (volume: string) => string | undefined;
   /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */
   readonly requireVolume: (view: ReadTx, volume: string) => string;
+  /** Throws PermissionDenied unless the caller may run the test's command. */
+  readonly requireTest: (view: ReadTx, plan: TestPlan) => void;
+  /** Throws PermissionDenied unless the caller may watch and cancel it. */
+  readonly requireTestRun: (run: RestoreTestRun | undefined) => void;
   /**
    * Throws PermissionDenied unless the restored volume, and every service that would use it, is of the backup's stack,
    * and no data on another node is given up.

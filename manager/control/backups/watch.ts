@@ -10,6 +10,7 @@ import { isRestoring, jobOf } from "../../volumes/backups/restores.ts";
 import { isRunning, withoutSchedules } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
 import { hasSucceeded } from "../../volumes/jobs.ts";
+import { findTestRun } from "../../volumes/restore-tests/runs.ts";
 import { committedChanges } from "../streams/changes.ts";
 import type { BackupDeps } from "./types.ts";
 
@@ -19,7 +20,8 @@ const CONFIRM_MS = 20_000;
 export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSignal): AsyncGenerator<BackupProgress> {
   const { backupAccess, store } = deps;
   let last = progressOf(deps, id);
-  backupAccess?.requireVolume(store.view(), (last.state ?? last.restore)?.volume ?? "");
+  if (last.test !== undefined) backupAccess?.requireTestRun(last.test);
+  else backupAccess?.requireVolume(store.view(), (last.state ?? last.restore)?.volume ?? "");
   const watching = childSignal(signal);
   let cancelTimer: (() => void) | undefined;
   const limitWait = ({ restore }: BackupProgress): void => {
@@ -32,7 +34,8 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
     limitWait(last);
     yield last;
     for await (const { events } of later) {
-      if (!events.some(({ kind }) => kind === "backupState" || kind.startsWith("volume"))) continue;
+      if (!events.some(({ kind }) => ["backupState", "restoreTest"].includes(kind) || kind.startsWith("volume")))
+        continue;
       const progress = progressOf(deps, id);
       limitWait(progress);
       if (!equalValues(progress, last)) yield progress;
@@ -56,14 +59,15 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const view = deps.store.view();
   const state = view.backupStates.get(id);
   const restore = view.volumeRestores.get(id);
-  if (state === undefined && restore === undefined)
+  const test = (state ?? restore) === undefined ? findTestRun(view, id) : undefined;
+  if ((state ?? restore ?? test) === undefined)
     throw new SwarmError("NotFound", 'its result is no longer stored: check with "tsswarm volume backups"');
   const job = restore === undefined ? view.volumeJobs.byOwner(id)[0] : jobOf(view, restore, "restore");
   const { doneBytes = 0, error = "", totalBytes = 0 } = job?.status ?? {};
   const isDownloaded = restore?.phase === Phase.DOWNLOADING && job !== undefined && hasSucceeded(job);
   const ofJob = isDownloaded ? (whyNotInstalling(view, restore) ?? "") : error;
   const waiting = job === undefined && state !== undefined ? waitingFor(deps, state) : ofJob;
-  return { state: state && withoutSchedules(state), restore, doneBytes, totalBytes, waiting };
+  return { state: state && withoutSchedules(state), restore, test, doneBytes, totalBytes, waiting };
 }
 
 function waitingFor({ repositoryActivity, store }: BackupDeps, state: BackupState): string {

@@ -4,6 +4,7 @@ import { cleanPath } from "../../../proto/base/path.ts";
 import type { BackupRepository, BackupSchedule, PreCommand } from "../../../proto/gen/backup-specs.ts";
 import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
 import { type Field, checkList, checkNumber, checkText, fieldError, invalidField } from "./fields.ts";
+import { checkServiceTests } from "./restore-tests.ts";
 
 const SCHEDULES_MAX = 32;
 const TEXT_MAX = 1_024;
@@ -15,6 +16,7 @@ const BUCKET_URL = /^s3:https?:\/\/[\w.:[\]-]+\/[\w.-]+(\/[^\s?#]*)?$/;
 
 export function checkBackupSchedules(schedules: Field<readonly BackupSchedule[]>): void {
   checkList(schedules, SCHEDULES_MAX, checkBackupSchedule);
+  checkServiceTests(schedules);
 }
 
 export function checkBackupSchedule({ path, value }: Field<BackupSchedule>): void {

@@ -18,6 +18,8 @@ import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { NOT_ON_MANAGERS } from "./limits.ts";
 import { StackNames, withServiceName } from "./names.ts";
+import { checkTest, checkTestRun } from "./restore-tests.ts";
+import { Review } from "./review.ts";
 import type { ServiceScope } from "./rules.ts";
 
 type OwnMethod =
@@ -27,7 +29,9 @@ type OwnMethod =
   | "restoreVolume"
   | "restoreVolumes"
   | "startBackup"
-  | "watchBackup";
+  | "watchBackup"
+  | "startRestoreTest"
+  | "cancelRestoreTest";
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
 export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<ClusterControl, OwnMethod> {
@@ -41,6 +45,7 @@ export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<Cluster
     startBackup,
     watchBackup,
   } = handlers;
+  const { cancelRestoreTest, startRestoreTest } = handlers;
   return {
     cancelVolumeRestore,
     dismissBackupAlerts,
@@ -49,6 +54,8 @@ export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<Cluster
     restoreVolumes,
     startBackup,
     watchBackup,
+    cancelRestoreTest,
+    startRestoreTest,
   };
 }
 
@@ -84,6 +91,8 @@ function accessOf(user: NormalizedUser): BackupAccess {
       return (volume) => stackOfName(user, names, volume);
     },
     requireVolume,
+    requireTest: (view, plan) => checkTest(new Review(view, user), plan),
+    requireTestRun: (run) => checkTestRun(user, run),
     requireRestore: (view, restore) => {
       const { services, stack, volume } = restore;
       if (requireVolume(view, volume) !== stack)

@@ -23,6 +23,7 @@ import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node, tunnelSupport } from "./objects.ts";
+import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
@@ -70,6 +71,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
       warnings: each(withoutCause),
     }),
   listBackupStates: listedBackupStates,
+  listBackupSummaries: listedBackupSummaries,
   listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
   getNetwork: (reader) =>
     maskOf<Control.NetworkDetails>()(["tasksOmitted", "warnings", "encrypted"], {

@@ -1,7 +1,13 @@
 // What viewers see of specifications.
 
 import { never } from "../../../proto/base/assert.ts";
-import type { BackupRetention, BackupSchedule, BackupSchedules, PreCommand } from "../../../proto/gen/backup-specs.ts";
+import type {
+  BackupRetention,
+  BackupSchedule,
+  BackupSchedules,
+  PreCommand,
+  RestoreTestSpec,
+} from "../../../proto/gen/backup-specs.ts";
 import type { RouteList } from "../../../proto/gen/route-specs.ts";
 import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
@@ -36,10 +42,16 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
   networks: each(maskOf<Specs.NetworkAttachmentConfig>()(["target", "aliases", "addresses", "driverOptions"], {})),
 });
 
+export const restoreTestSpec: Mask<RestoreTestSpec> = maskOf<RestoreTestSpec>()(
+  ["cron", "timeZone", "timeoutMs", "service"],
+  { command: hiddenList },
+);
+
 export const backupSchedule: Mask<BackupSchedule> = maskOf<BackupSchedule>()(
   ["volume", "destination", "cron", "timeZone"],
   {
     preCommand: maskOf<PreCommand>()(["service", "timeoutMs"], { args: hiddenList }),
+    test: restoreTestSpec,
     keep: maskOf<BackupRetention>()(["last", "hourly", "daily", "weekly", "monthly", "yearly"], {}),
   },
 );

@@ -11,6 +11,7 @@ import type { Kind } from "../../store/kinds.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { logConfig } from "./container.ts";
 import * as objects from "./objects.ts";
+import { restoreTest } from "./restore-tests.ts";
 import { serviceSpec } from "./specs.ts";
 import { revision, service, task } from "./tasks.ts";
 import { backupState, volumeJob, volumeMove, volumeRestore } from "./volumes.ts";
@@ -38,6 +39,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   volumeJob,
   backupState,
   volumeRestore,
+  restoreTest: (object, { user }) => restoreTest(user)(object),
   backupDestination: ADMINS_ONLY,
   service: visibleService,
   task: visibleTask,

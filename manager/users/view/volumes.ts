@@ -38,6 +38,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
     meta,
     work: (work) => {
       if (work.$case === "backup") return { ...work, value: { ...work.value, preCommand: undefined } };
+      if (work.$case === "restoreTest") return { ...work, value: { ...work.value, options: {}, command: undefined } };
       return work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work;
     },
     status: maskOf<Jobs.VolumeJobStatus>()(

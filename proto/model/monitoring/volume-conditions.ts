@@ -2,6 +2,7 @@
 
 import type { UnixMs } from "../../base/clock.ts";
 import type { BackupDestination, BackupState } from "../../gen/backups.ts";
+import type { RestoreTest } from "../../gen/restore-tests.ts";
 import type { VolumeJob } from "../../gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
@@ -98,4 +99,11 @@ export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[])
   if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
   if (move.error === CANCELLED_ERROR) return "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
+}
+
+/** Takes the tests of one volume. */
+export function restoreTestFailed(tests: readonly RestoreTest[]): Finding {
+  const test = tests.find(({ failed }) => failed !== undefined);
+  if (test?.failed === undefined) return "well";
+  return { objectName: test.volume, reason: `from ${test.destinationName}: ${test.failed.error}` };
 }

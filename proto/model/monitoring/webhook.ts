@@ -22,6 +22,7 @@ export const ALERT_EVENTS = [
   "backup-overdue",
   "replica",
   "move-failed",
+  "restore-test-failed",
 ] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
 

@@ -10,6 +10,7 @@ import { parseCron } from "../../parse/cron.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
 import { nextRun, zoneOffset } from "../service/cron-next.ts";
 import { isGlobal, isJob } from "../service/mode.ts";
+import { printTestSchedule } from "./restore-test.ts";
 import { isPerNode, isPerSlot, isSingleReplica, storageKindOf } from "./storage.ts";
 
 export const KEEP_RULES = ["last", "hourly", "daily", "weekly", "monthly", "yearly"] as const;
@@ -57,9 +58,18 @@ export function printRetention(keep: BackupRetention | undefined): string {
   return texts.length === 0 ? "all" : texts.join(", ");
 }
 
-export function printBackupSchedule({ cron, destination, keep, preCommand, timeZone, volume }: BackupSchedule): string {
+export function printBackupSchedule({
+  cron,
+  destination,
+  keep,
+  preCommand,
+  test,
+  timeZone,
+  volume,
+}: BackupSchedule): string {
   const after = preCommand === undefined ? "" : `, after ${JSON.stringify(preCommand.args)}`;
-  return `${volume} to ${destination} at "${cron}"${timeZone ? ` (${timeZone})` : ""}, keeping ${printRetention(keep)}${after}`;
+  const tested = test === undefined ? "" : `, tested ${printTestSchedule(test)}`;
+  return `${volume} to ${destination} at "${cron}"${timeZone ? ` (${timeZone})` : ""}, keeping ${printRetention(keep)}${after}${tested}`;
 }
 
 /** Says why the service cannot schedule backups of the volume with this mount source. Undefined if it can. */

@@ -96,6 +96,18 @@ export const PRE_COMMAND: Feature = {
   otherwise: "refuse",
 };
 
+export const RESTORE_TESTS: Feature = {
+  level: 4,
+  what: "a restore test",
+  fields: [
+    "RestoreTest",
+    "VolumeJob.work.restoreTest",
+    "ServiceSpec.backups.schedules.test?",
+    "BackupDestination.schedules.test?",
+  ],
+  otherwise: "refuse",
+};
+
 const PLUGINS: Feature = {
   level: 3,
   what: "a volume plugin",
@@ -116,6 +128,7 @@ export const VOLUME_STACK_LABEL: Feature = {
 export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_SUPPORT,
   PLUGINS,
+  RESTORE_TESTS,
   VOLUME_JOBS,
   GUARDED_RESTORES,
   RESTORE_OPTIONS,

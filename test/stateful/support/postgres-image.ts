@@ -47,9 +47,9 @@ export function clientProgram(name: ClientProgram): string {
 }
 
 /** The image's files as a tar archive. */
-export function postgresArchive(): Buffer {
+export function postgresArchive(morePrograms: readonly string[] = []): Buffer {
   return writeTar([
-    ...programFiles(unpackedDir("postgresql"), SERVER_PATHS),
+    ...programFiles(unpackedDir("postgresql"), [...SERVER_PATHS, ...morePrograms.map((name) => `${HOME}/bin/${name}`)]),
     ...accountFiles({ user: "postgres", home: "/" }),
     { path: "var/run/postgresql", type: "5", mode: 0o1777 },
     { path: DATA_DIR.slice(1), type: "5" },

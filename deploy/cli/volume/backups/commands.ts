@@ -7,7 +7,9 @@ import { FORMAT_HELP, parseIntegerFlag } from "../../options.ts";
 import { type BackupOptions, backUp } from "./backup.ts";
 import { addDestinationCommands } from "./destination.ts";
 import { type BackupListOptions, listBackups } from "./list.ts";
-import { type RestoreOptions, restore } from "./restore.ts";
+import { type TestOptions, addTestOptions, isTest, testRestore } from "./restore-test.ts";
+import { restore } from "./restore.ts";
+import { listSummaries } from "./summary.ts";
 
 const FOR_ONE_VOLUME = ["as", "backup", "cancel", "node"];
 const PERIODS = { hourly: "hours", daily: "days", weekly: "weeks", monthly: "months", yearly: "years" };
@@ -50,14 +52,36 @@ export function addBackupCommands(command: Command, context: Context): void {
     .option("--cluster-state", "Only list those of the cluster's state")
     .option("--from <string>", "Only list those of this destination")
     .option("--schedules", "List the schedules, with their last backup, next run and error")
+    .addOption(
+      new Option("--summary", "List every volume, with its last backup and test").conflicts([
+        "schedules",
+        "clusterState",
+      ]),
+    )
+    .addOption(
+      new Option("--tests", "List the restore tests, with their next run and error").conflicts([
+        "schedules",
+        "summary",
+        "clusterState",
+      ]),
+    )
+    .addOption(
+      new Option("--details", "Also show each backup's series and schedule, and whether it is damaged").conflicts([
+        "schedules",
+        "summary",
+        "tests",
+      ]),
+    )
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
     .option("-q, --quiet", "Only display backup IDs")
-    .action((name: string | undefined, options: BackupListOptions) => listBackups(context, name, options));
+    .action((name: string | undefined, options: BackupListOptions) =>
+      ((options.summary ?? options.tests) === true ? listSummaries : listBackups)(context, name, options),
+    );
 
-  command
+  const restoring = command
     .command("restore")
-    .description("Restore a volume from a backup")
+    .description("Restore a volume from a backup, or test the backup")
     .argument("[volume]")
     .addOption(new Option("--all", "Restore every volume that has a backup").conflicts(FOR_ONE_VOLUME))
     .addOption(new Option("--stack <string>", "Restore the volumes of this stack").conflicts(FOR_ONE_VOLUME))
@@ -77,7 +101,11 @@ export function addBackupCommands(command: Command, context: Context): void {
       ]),
     )
     .option("-d, --detach", "Exit without waiting for the restore")
-    .action((name: string | undefined, options: RestoreOptions) => restore(context, name, options));
+    .action((name: string | undefined, words: readonly string[], options: TestOptions) => {
+      const given = { ...options, command: words };
+      return isTest(given) ? testRestore(context, name, given) : restore(context, name, options);
+    });
+  addTestOptions(restoring);
 
   addDestinationCommands(command.command("destination").description("Manage backup destinations"), context);
 }

@@ -1,6 +1,7 @@
 // `volume backups`: lists the backups in the repositories, or the schedules and how they are going.
 
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
+import { shortList } from "../../../../proto/base/short-list.ts";
 import { humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
@@ -21,9 +22,13 @@ export interface BackupListOptions extends ListOptions {
   readonly clusterState?: boolean;
   readonly from?: string;
   readonly schedules?: boolean;
+  readonly summary?: boolean;
+  readonly tests?: boolean;
+  readonly details?: boolean;
   readonly trunc: boolean;
 }
 
+const DAMAGED_NAMED_MAX = 5;
 const CLUSTER_STATE = "(cluster state)";
 
 const BACKUP_COLUMNS: Columns = [
@@ -33,6 +38,12 @@ const BACKUP_COLUMNS: Columns = [
   ["SIZE", "Size"],
   ["NODE", "Node"],
   ["DESTINATION", "Destination"],
+];
+const DETAIL_COLUMNS: Columns = [
+  ...BACKUP_COLUMNS,
+  ["SERIES", "Series"],
+  ["SCHEDULE", "Schedule"],
+  ["STATUS", "Status"],
 ];
 const SCHEDULE_COLUMNS: Columns = [
   ["VOLUME", "Volume"],
@@ -62,7 +73,10 @@ export async function listBackups(
   }
   const { backups, errors, warnings } = await collectPages(control.listBackups(request, { signal }));
   const rows = backups.map((backup) => backupRow(backup, options));
-  printList(context, { rows, columns: BACKUP_COLUMNS, id: "ID" }, options);
+  printList(context, { rows, columns: options.details === true ? DETAIL_COLUMNS : BACKUP_COLUMNS, id: "ID" }, options);
+  const damaged = backups.filter(({ isDamaged }) => isDamaged).map(({ id }) => shortBackupId(id));
+  if (damaged.length > 0 && options.details !== true)
+    warnAll(context, [`some backups are damaged (${shortList(damaged, DAMAGED_NAMED_MAX)}): --details marks them`]);
   warnAll(context, warnings);
   for (const error of errors) warn(context, error);
   if (errors.length > 0) context.exit(1);
@@ -72,6 +86,14 @@ export function ago(atMs: number, nowMs: number): string {
   return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
 }
 
+export function lastTime(atMs: number, nowMs: number): string {
+  return atMs === 0 ? "never" : ago(atMs, nowMs);
+}
+
+export function nextTime(atMs: number, nowMs: number): string {
+  return atMs <= nowMs ? "now" : `in ${humanDuration(atMs - nowMs).toLowerCase()}`;
+}
+
 function backupRow(backup: ListedBackup, { trunc }: BackupListOptions): Row {
   return {
     CreatedAt: new Date(backup.createdAtMs).toISOString().replace(/\.\d+/, ""),
@@ -79,8 +101,11 @@ function backupRow(backup: ListedBackup, { trunc }: BackupListOptions): Row {
     ID: trunc ? shortBackupId(backup.id) : backup.id,
     Node: sanitizeLine(backup.node),
     Own: backup.isOwn,
+    Schedule: backup.isManual ? "manual" : backup.schedules.join(", "),
+    Series: sanitizeLine(backup.series),
     Size: backup.isEmpty ? "empty" : printDecimalBytes(backup.sizeBytes),
     Stack: sanitizeLine(backup.stack),
+    Status: backup.isDamaged ? "damaged" : "ok",
     Volume: backup.volume === "" ? CLUSTER_STATE : backup.volume,
   };
 }
@@ -88,13 +113,12 @@ function backupRow(backup: ListedBackup, { trunc }: BackupListOptions): Row {
 function scheduleRow(state: BackupState, nowMs: number): Row {
   const { crons, startedAtMs, succeededAtMs, volume } = state;
   const nextAtMs = nextAttemptAtMs(state);
-  const next =
-    nextAtMs === undefined ? "" : nextAtMs <= nowMs ? "now" : `in ${humanDuration(nextAtMs - nowMs).toLowerCase()}`;
+  const next = nextAtMs === undefined ? "" : nextTime(nextAtMs, nowMs);
   return {
     Destination: state.destinationName,
     Error: sanitizeLine(backupErrorOf(state)),
     Keep: crons.length === 0 ? "" : printRetention(state.keep),
-    LastBackup: succeededAtMs === 0 ? "never" : ago(succeededAtMs, nowMs),
+    LastBackup: lastTime(succeededAtMs, nowMs),
     LastBackupID: shortBackupId(state.snapshotId),
     NextRun: startedAtMs === 0 ? next : "running",
     Schedule: crons.length === 0 ? "none" : crons.join(", "),

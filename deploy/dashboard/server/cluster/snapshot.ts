@@ -2,6 +2,7 @@
 
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
+import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import type { Deployment } from "../../../../proto/gen/stacks.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../../../proto/gen/volumes.ts";
@@ -32,6 +33,7 @@ export const WATCHED_KINDS: readonly string[] = [
   "volumeMove",
   "volumeJob",
   "backupState",
+  "restoreTest",
 ];
 
 export interface Snapshot {
@@ -47,6 +49,7 @@ export interface Snapshot {
   readonly volumeMoves: ReadonlyMap<string, NormalizedVolumeMove>;
   readonly volumeJobs: ReadonlyMap<string, VolumeJob>;
   readonly backupStates: ReadonlyMap<string, BackupState>;
+  readonly restoreTests: ReadonlyMap<string, RestoreTest>;
   tasksOf(serviceId: string): readonly NormalizedTask[];
   tasksOn(nodeId: string): readonly NormalizedTask[];
 }
@@ -91,6 +94,7 @@ export class Replica implements Snapshot {
   readonly volumeMoves: Map<string, NormalizedVolumeMove> = new Map();
   readonly volumeJobs: Map<string, VolumeJob> = new Map();
   readonly backupStates: Map<string, BackupState> = new Map();
+  readonly restoreTests: Map<string, RestoreTest> = new Map();
   readonly #byService = new TaskIndex();
   readonly #byNode = new TaskIndex();
 
@@ -117,6 +121,7 @@ export class Replica implements Snapshot {
     else if (object?.$case === "volumeMove") put(this.volumeMoves, withMeta(object.value));
     else if (object?.$case === "volumeJob") put(this.volumeJobs, object.value);
     else if (object?.$case === "backupState") put(this.backupStates, object.value);
+    else if (object?.$case === "restoreTest") put(this.restoreTests, object.value);
     else if (object?.$case === "task") this.#applyTask(action, normalizeTask(object.value));
   }
 

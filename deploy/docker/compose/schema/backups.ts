@@ -3,19 +3,21 @@
 import { zoneOffset } from "../../../../proto/model/service/cron-next.ts";
 import { nextBackupAtMs } from "../../../../proto/model/volume/backup-schedule.ts";
 import { withErrorContext } from "../location.ts";
-import type { VolumeBackup, VolumeExtension } from "../types.ts";
+import type { VolumeBackup, VolumeExtension, VolumeTest } from "../types.ts";
 import { type Field, type Reader, fieldError, fields, member, oneOrList, orNull, pathOf } from "./field.ts";
 import { anything, count, duration, text } from "./values.ts";
 
 const keep = fields({ last: count, hourly: count, daily: count, weekly: count, monthly: count, yearly: count });
+const testForm = fields({ schedule, command, timeout: duration, service: text });
 const longForm = fields({
   destination: text,
   schedule,
   schedule_time_zone: timeZone,
-  pre_command: preCommand,
+  pre_command: command,
   pre_command_service: text,
   pre_command_timeout: duration,
   keep,
+  test,
 });
 
 function schedule(field: Field): string {
@@ -27,7 +29,7 @@ function timeZone(field: Field): string {
 }
 
 /** A string is run by the shell, as in a health check. */
-function preCommand(field: Field): readonly string[] {
+function command(field: Field): readonly string[] {
   const words = oneOrList(text)(field);
   if (words.join("").trim() === "") throw fieldError(field, "must not be empty");
   return field.node.kind === "list" ? words : ["/bin/sh", "-c", ...words];
@@ -38,6 +40,12 @@ function checkedText(field: Field, check: (value: string) => unknown): string {
   const hasVariable = !field.reading.interpolates && value.includes("$");
   if (!hasVariable) withErrorContext(field.node.at, pathOf(field), () => check(value));
   return value;
+}
+
+function test(field: Field): VolumeTest {
+  const found = testForm(field);
+  if ((found.schedule ?? "") === "") throw fieldError(field, "schedule is required");
+  return found;
 }
 
 function backup(field: Field): VolumeBackup {

@@ -7,6 +7,7 @@ import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { effectiveRetention, unschedulableReason } from "../../../../proto/model/volume/backup-schedule.ts";
 import { type SourceLocation, errorAt, locationOf } from "../location.ts";
 import type { VolumeBackup } from "../types.ts";
+import { testOf, withOwnTest } from "./restore-test.ts";
 import { type StackScope, createMessage, fullName } from "./scope.ts";
 
 /** Throws InvalidArgument for a volume that none of its services can back up. */
@@ -18,7 +19,8 @@ export function withBackups<T extends { readonly spec: ServiceSpec }>(services: 
   return services.map((service) => {
     const own = schedules
       .filter(({ volume }) => reasonOf(service.spec, volume) === undefined)
-      .filter(({ preCommand }) => preCommand === undefined || preCommand.service === service.spec.name);
+      .filter(({ preCommand }) => preCommand === undefined || preCommand.service === service.spec.name)
+      .map((each) => withOwnTest(each, service.spec));
     return own.length === 0 ? service : { ...service, spec: { ...service.spec, backups: { schedules: own } } };
   });
 }
@@ -33,14 +35,23 @@ function schedulesOf(specs: readonly ServiceSpec[], scope: StackScope): readonly
     if (reasons.length === 0) scope.notes.add(at, `volume ${key} is not backed up: no service mounts it`);
     else if (!reasons.includes(undefined)) throw errorAt(at, `volume ${key} cannot be backed up: ${reasons[0]}`);
     const writers = specs.filter((spec) => reasonOf(spec, volume) === undefined).map(({ name }) => name);
-    return written.map(({ destination = "", keep = {}, schedule = "", schedule_time_zone: timeZone, ...rest }) => ({
-      volume,
-      destination,
-      cron: schedule,
-      timeZone: timeZone || undefined,
-      preCommand: preCommandOf(rest, { at, scope, writers }),
-      keep: effectiveRetention(createMessage(BackupRetention, keep)),
-    }));
+    return written.map((backup) => {
+      const { destination = "", keep = {}, schedule = "", schedule_time_zone: timeZone } = backup;
+      const preCommand = preCommandOf(backup, { at, scope, writers });
+      return {
+        volume,
+        destination,
+        cron: schedule,
+        timeZone: timeZone || undefined,
+        preCommand,
+        keep: effectiveRetention(createMessage(BackupRetention, keep)),
+        test: testOf(
+          backup,
+          preCommand === undefined ? writers : writers.filter((name) => name === preCommand.service),
+          scope,
+        ),
+      };
+    });
   });
 }
 

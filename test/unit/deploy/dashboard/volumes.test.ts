@@ -8,6 +8,7 @@ import { volumeActivity } from "../../../../deploy/dashboard/server/views/resour
 import { volume } from "../../../../manager/users/view/objects.ts";
 import * as masks from "../../../../manager/users/view/volumes.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
+import { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import { CopyWork, VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/volume-activity.ts";
@@ -72,4 +73,29 @@ test("a viewer sees that a backup failed or is overdue, but not the error's text
     ["Backup failed", "Backup overdue"],
   );
   assert.doesNotMatch(JSON.stringify([backups, items]), /secret-name/);
+});
+
+test("the summary has volumes without a backup, and a failed test needs attention", () => {
+  const tested = RestoreTest.create({ id: "t", volume: "db", passed: { endedAtMs: 5 }, failed: { error: "bad page" } });
+  const snapshot = snapshotOf(
+    { $case: "volume", value: { ...homeCopy(), disk: undefined } },
+    { $case: "backupState", value: backupState({ volume: "db", succeededAtMs: 7 }) },
+    { $case: "restoreTest", value: tested },
+  );
+  assert.deepEqual(
+    volumeActivity(snapshot, NOW_MS).summaries.map((row) => [
+      row.id,
+      row.status.label,
+      row.backedUpAtMs,
+      row.testedAtMs,
+    ]),
+    [
+      ["data", "No backup", 0, 0],
+      ["db", "Test failed", 7, 5],
+    ],
+  );
+  assert.deepEqual(
+    attentionOf(snapshot, NOW_MS).items.map(({ label }) => label),
+    ["Restore test failed"],
+  );
 });

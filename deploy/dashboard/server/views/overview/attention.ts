@@ -14,6 +14,7 @@ import {
   replicaTrouble,
   backupScheduleEnded,
   backupSeriesLeft,
+  restoreTestFailed,
 } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
@@ -36,6 +37,7 @@ const TONES = {
   "Update failed": "error",
   "Job failed": "error",
   "Backup failed": "error",
+  "Restore test failed": "error",
   "New backup series": "warning",
   "Backup schedule ended": "warning",
   "Backup overdue": "warning",
@@ -158,7 +160,10 @@ function* stackProblems(deployment: Deployment): Generator<Problem> {
   yield { label, subject: deployment.stack, reason: failed.reason, path: ["stacks", deployment.stack] };
 }
 
-function* volumeProblems({ backupStates, services, volumeJobs, volumes }: Snapshot, nowMs: number): Generator<Problem> {
+function* volumeProblems(
+  { backupStates, restoreTests, services, volumeJobs, volumes }: Snapshot,
+  nowMs: number,
+): Generator<Problem> {
   const problem = (label: Problem["label"], found: Finding): readonly Problem[] =>
     typeof found === "object" ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes"] }] : [];
   for (const state of backupStates.values()) {
@@ -167,6 +172,7 @@ function* volumeProblems({ backupStates, services, volumeJobs, volumes }: Snapsh
     yield* problem("Backup failed", backupFailed(state, nowMs));
     yield* problem("Backup overdue", backupOverdue(state, nowMs));
   }
+  for (const test of restoreTests.values()) yield* problem("Restore test failed", restoreTestFailed([test]));
   const named = Map.groupBy(
     services.values().filter(({ pendingDelete }) => !pendingDelete),
     ({ spec }) => spec.name,

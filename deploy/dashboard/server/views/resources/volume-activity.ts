@@ -5,12 +5,17 @@ import type { BackupState } from "../../../../../proto/gen/backups.ts";
 import type { VolumeJob } from "../../../../../proto/gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import { backupErrorOf, backupHealthOf } from "../../../../../proto/model/volume/backup-health.ts";
+import {
+  type SummaryStatus,
+  type VolumeSummary,
+  backupSummaries,
+} from "../../../../../proto/model/volume/backup-summary.ts";
 import { isMoveActive } from "../../../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../../../proto/model/volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../../../../../proto/model/volume/replica-health.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
-import type { BackupRow, MoveRow, ReplicaRow, Transfer, VolumeActivity } from "../../../api/volumes.ts";
+import type { BackupRow, MoveRow, ReplicaRow, SummaryRow, Transfer, VolumeActivity } from "../../../api/volumes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
 const ROWS_MAX = 1_000;
@@ -26,6 +31,16 @@ const PHASES: Readonly<Record<VolumeMove_Phase, Status>> = {
   [VolumeMove_Phase.FAILED]: { tone: "error", label: "Failed" },
 };
 
+const SUMMARIES: Readonly<Record<SummaryStatus, Status>> = {
+  "no backup": { tone: "warning", label: "No backup" },
+  "backup failed": { tone: "error", label: "Backup failed" },
+  "backup overdue": { tone: "warning", label: "Backup overdue" },
+  "test failed": { tone: "error", label: "Test failed" },
+  "not scheduled": { tone: "warning", label: "Not scheduled" },
+  "not tested": { tone: "neutral", label: "Not tested" },
+  ok: { tone: "ok", label: "Tested" },
+};
+
 export function volumeActivity(snapshot: Snapshot, nowMs: number): VolumeActivity {
   const jobs = [...snapshot.volumeJobs.values()];
   const [byOwner, byVolume] = [Map.groupBy(jobs, (job) => job.ownerId), Map.groupBy(jobs, (job) => job.volume)];
@@ -34,7 +49,9 @@ export function volumeActivity(snapshot: Snapshot, nowMs: number): VolumeActivit
   const finished = moves.filter((move) => !isMoveActive(move)).slice(0, FINISHED_MOVES_MAX);
   const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
   const copies = [...snapshot.volumes.values()].sort((a, b) => byText(a.name, b.name) || byText(a.id, b.id));
+  const records = { copies, states: [...snapshot.backupStates.values()], tests: [...snapshot.restoreTests.values()] };
   return {
+    summaries: backupSummaries(records, nowMs).slice(0, ROWS_MAX).map(summaryRow),
     moves: [...active, ...finished].slice(0, ROWS_MAX).map((move) => moveRow(move, byOwner.get(move.id) ?? [])),
     replicas: replicaHealth({ copies, services }, nowMs)
       .flatMap((health) => replicaRows(health, byVolume.get(health.home.name) ?? []))
@@ -87,6 +104,13 @@ function backupStatus(state: BackupState, nowMs: number): Status {
     return health === "failed" ? { tone: "error", label: "Failed" } : { tone: "warning", label: "Overdue" };
   if (state.startedAtMs > 0) return { tone: "busy", label: "Running" };
   return state.succeededAtMs > 0 ? { tone: "ok", label: "Backed up" } : { tone: "neutral", label: "No backup yet" };
+}
+
+function summaryRow({ backedUpAtMs, status, testedAtMs, tests, volume }: VolumeSummary): SummaryRow {
+  const [detail = ""] = tests.flatMap(({ failed, running }) =>
+    running === undefined ? (failed?.error ?? []) : `a test is running on ${running.hostname}`,
+  );
+  return { id: volume, backedUpAtMs, testedAtMs, detail, status: SUMMARIES[status] };
 }
 
 function transferOf(jobs: readonly VolumeJob[]): { readonly transfer?: Transfer } {

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { printDecimalBytes } from "../../../../../proto/base/units.ts";
-import type { ActivityRow, BackupRow, MoveRow, ReplicaRow } from "../../../api/volumes.ts";
+import type { ActivityRow, BackupRow, MoveRow, ReplicaRow, SummaryRow } from "../../../api/volumes.ts";
 import { useView } from "../../connection/calls.ts";
 import { useQuery } from "../../router.tsx";
 import { matches } from "../../ui/filters.tsx";
@@ -44,8 +44,16 @@ const BACKUPS: readonly Column<BackupRow>[] = [
   DETAILS,
 ];
 
+const SUMMARIES: readonly Column<SummaryRow>[] = [
+  { title: "Volume", cell: ({ id }) => id },
+  STATUS,
+  { title: "Last backup", class: "nowrap", cell: ({ backedUpAtMs }) => <Last atMs={backedUpAtMs} /> },
+  { title: "Last test", class: "nowrap", cell: ({ testedAtMs }) => <Last atMs={testedAtMs} /> },
+  DETAILS,
+];
+
 export function VolumeActivityTables(): VNode {
-  const { backups = [], moves = [], replicas = [] } = useView("volumeActivity", {}).value ?? {};
+  const { backups = [], moves = [], replicas = [], summaries = [] } = useView("volumeActivity", {}).value ?? {};
   const [query] = useQuery("q");
   return (
     <>
@@ -58,6 +66,11 @@ export function VolumeActivityTables(): VNode {
         "Replicas",
         REPLICAS,
         replicas.filter((row) => matches(query, [row.volume, row.home, row.node])),
+      )}
+      {section(
+        "Backup summary",
+        SUMMARIES,
+        summaries.filter(({ id }) => matches(query, [id])),
       )}
       {section(
         "Backups",
@@ -100,4 +113,8 @@ function Details({ detail, transfer }: ActivityRow): VNode {
 function Due({ atMs }: { readonly atMs: number }): VNode {
   const isFuture = atMs > useNow();
   return atMs === 0 ? <span class="muted">No schedule</span> : <Time atMs={atMs} isFuture={isFuture} />;
+}
+
+function Last({ atMs }: { readonly atMs: number }): VNode {
+  return atMs === 0 ? <span class="muted">Never</span> : <Time atMs={atMs} />;
 }

@@ -42,6 +42,7 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listVolumeOperations: [{}],
   listClusterVolumes: [{ ...ALL, sizes: true }],
   listBackupStates: [{ destination: "" }],
+  listBackupSummaries: [{ destination: "" }],
   listNetworks: [ALL],
   getNetwork: [{ ref: "shop_back" }],
   listServices: [ALL],

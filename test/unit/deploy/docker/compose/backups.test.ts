@@ -66,3 +66,22 @@ test("a schedule with a command goes only to the service that runs it, also afte
   assert.throws(() => shop(having("pre_command: []")), /must not be empty/);
   assert.throws(() => shop(having("pre_command_service: db")), /pre_command is required/);
 });
+
+test("a test goes to the one service whose image runs it", () => {
+  const writers = `${web("volumes: [data:/data]")}  db:\n    image: postgres\n    volumes: [data:/data]\n`;
+  const tested = (keys: string): string => file(`{destination: d, schedule: '@daily', test: {${keys}}}`, writers);
+  const text = tested("schedule: '@weekly', command: check, timeout: 90s, service: db");
+  const plain = 'shop_data to d at "@daily", keeping all';
+  for (const each of [text, printProject(projectOf(text))]) {
+    assert.deepEqual(schedules(each, "shop_web"), [plain]);
+    assert.deepEqual(schedules(each, "shop_db"), [
+      `${plain}, tested at "@weekly" with ["/bin/sh","-c","check"] for up to 1m30s`,
+    ]);
+  }
+  assert.throws(() => shop(tested("schedule: '@weekly', command: check")), /compose\.yml:10.*several services/);
+  assert.throws(() => shop(tested("schedule: '@weekly', service: other")), /does not write to the volume/);
+  assert.throws(() => shop(tested("command: check")), /schedule is required/);
+  const dumped =
+    "{destination: d, schedule: '@daily', pre_command: dump, pre_command_service: web, test: {schedule: '@daily', command: check}}";
+  assert.match(schedules(file(dumped, writers), "shop_web").join(), /tested at/);
+});
