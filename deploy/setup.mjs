@@ -142,11 +142,14 @@ const TOOLS = {
   bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble", "postgresql", "sshd"],
 };
 
+const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
+
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
   images: { dir: "buildx", name: "docker-buildx", version: "0.34.1" },
   docker: { dir: "traefik", name: "traefik", version: "3.7.1" },
-  volumes: { dir: "rclone", name: "rclone", version: "1.73.3" },
+  cluster: RCLONE,
+  volumes: RCLONE,
 };
 
 /** The last line overrides flags inherited from an npm that runs "prepare": `npm pack --dry-run`, `npm install --global`. */

@@ -23,6 +23,8 @@ import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
 import type { ImageExporter } from "../proto/model/image/backup.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
+import type { BackupRepository } from "../proto/gen/backup-specs.ts";
+import type { Recovery } from "../proto/gen/recovery.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { DashboardRoute } from "./routing/dashboard-route.ts";
@@ -77,7 +79,16 @@ export interface JoinGroupRequest {
 }
 
 /** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
+export interface RecoveryStart {
+  readonly recovery: Recovery;
+  /** The destination that the state came from, and where it is now. */
+  readonly destinationId: string;
+  readonly repository: BackupRepository;
+}
+
 export interface RestoreGroupRequest {
+  /** Removes the backup's nodes, and has the leader restore the volumes. It needs `apply`. */
+  readonly recovery?: RecoveryStart | undefined;
   readonly backup: AsyncIterable<Uint8Array>;
   /** Skips the restore hold: tasks that differ from the backup are removed as soon as their nodes connect. */
   readonly apply?: boolean;

@@ -24,5 +24,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
+      # The set-up script uses it to install the S3 server of the recovery test.
+      - uses: mamba-org/setup-micromamba@v2
       # The tests create containers and network namespaces, so they need root.
       - run: sudo env "PATH=$PATH" .ci/run

@@ -163,6 +163,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Write an encrypted backup", "tsswarm system backup -o swarm.backup --passphrase-file passphrase.txt"],
   ],
   "system shutdown": [["Reboot a host that does not use systemd", "tsswarm system shutdown && reboot"]],
+  "system recover": [
+    ["Rebuild a lost cluster on a new host", "tsswarm system recover --from s3://backups/prod --passphrase-file key"],
+    ["Test that while it still runs", "tsswarm system recover --from /mnt/backups --passphrase-file key --rehearse"],
+    ["Continue, and give up a volume that has no backup", "tsswarm system recover --skip cache"],
+  ],
   "system restore": [
     ["Restore an encrypted backup", "tsswarm system restore --passphrase-file passphrase.txt swarm.backup"],
     ["Then remove the tasks that differ from it", "tsswarm system restore --apply"],

@@ -2,6 +2,7 @@
 // local socket.
 
 import { existsSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
@@ -15,7 +16,7 @@ import {
   joinCluster,
   withChanges,
 } from "../../agent/index.ts";
-import type { BootstrapResult, ClusterControl, GroupManager } from "../../manager/index.ts";
+import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest } from "../../manager/index.ts";
 import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type {
   DiskUsageResponse,
@@ -101,6 +102,8 @@ export class SwarmNode {
   async #resume(signal: AbortSignal): Promise<void> {
     const { logger } = this.#options;
     const identity = await NodeIdentity.load(this.#identityOptions());
+    if (identity === undefined && existsSync(this.#recoveryMark)) await undoJoin(this.#options);
+    await rm(this.#recoveryMark, { recursive: true, force: true });
     if (identity === undefined) {
       logger.info("this node is not in a cluster; run `tsswarm swarm init` or `tsswarm swarm join`");
       return;
@@ -202,22 +205,32 @@ export class SwarmNode {
     });
   }
 
+  /** Throws unless this node could create a cluster. An interrupted recovery may still be rolling back. */
+  async checkCanRecover(header: RestoreHeader, signal: AbortSignal): Promise<void> {
+    await this.#until(() => !this.#busy, FIRST_SESSION_MS, signal);
+    if (this.#locked !== undefined) throw lockedError();
+    this.#requireNoCluster();
+    await newAddresses(this.#options, { ...UNSET_ADDRESSES, ...header });
+  }
+
   /** Creates a single-manager cluster from a backup. */
   restore(
-    request: { readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> },
+    request: { readonly header: RestoreHeader } & Pick<RestoreGroupRequest, "backup" | "recovery">,
     signal: AbortSignal,
   ): Promise<RestoreResponse> {
     return this.#exclusively(async () => {
       this.#requireNoCluster();
-      const { backup, header } = request;
+      const { backup, header, recovery } = request;
       const { addresses } = await newAddresses(this.#options, { ...UNSET_ADDRESSES, ...header });
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
+      if (recovery !== undefined) await mkdir(this.#recoveryMark, { recursive: true, mode: 0o700 });
       const { clusterId, unlockKey } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.restore(
           options,
           {
             backup,
+            recovery,
             passphrase: header.passphrase,
             apply: header.apply === true,
             hostname: hostname(),
@@ -228,6 +241,7 @@ export class SwarmNode {
           signal,
         ),
       );
+      await rm(this.#recoveryMark, { recursive: true, force: true });
       return { nodeId, clusterId, unlockKey, addr: addresses.advertiseAddr };
     });
   }
@@ -392,6 +406,11 @@ export class SwarmNode {
 
   get #nodeDir(): string {
     return join(this.#options.options.stateDir, "node");
+  }
+
+  /** Exists while a recovery creates the cluster, so that what a crash leaves of it can be discarded. */
+  get #recoveryMark(): string {
+    return join(this.#nodeDir, "recovering");
   }
 
   #identityOptions(): IdentityOptions {

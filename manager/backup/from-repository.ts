@@ -11,7 +11,7 @@ import { type BackupHeader, decodeBackup } from "./format.ts";
 
 /** A snapshot is dated when restic gets its lock, for which it waits up to 35 minutes. */
 const UPLOAD_DELAY_MS_MAX = 45 * 60_000;
-const LIST = "list the backups with --list, and choose one with --backup";
+const LIST = 'list the backups with "tsswarm system restore --from LOCATION --list", and choose one with --backup';
 
 export interface StateRequest {
   readonly repository: BackupRepository;
@@ -32,9 +32,19 @@ export async function fetchClusterState(
   { passphrase, ref, repository }: StateRequest,
   signal: AbortSignal,
 ): Promise<FetchedState> {
-  const listed = choose((await repositories.list(repository, "", signal)).backups, ref);
-  const chunks = await Array.fromAsync(repositories.fetchState(repository, listed.id, signal));
+  const { backups } = await repositories.list(repository, "", signal);
+  const listed = choose(backups, ref);
   const name = `backup ${listed.id.slice(0, 8)}`;
+  const chunks = await Array.fromAsync(repositories.fetchState(repository, listed.id, signal)).catch(
+    (error: unknown) => {
+      const older = backups.slice(backups.indexOf(listed) + 1).find((each) => each.clusterId === listed.clusterId);
+      if (!isSwarmError(error) || signal.aborted || older === undefined) throw error;
+      const previous = `the one from ${new Date(older.createdAtMs).toISOString()} with --backup ${older.id.slice(0, 8)}`;
+      throw new SwarmError(error.code, `cannot read ${name}: ${error.message}; if it is damaged, use ${previous}`, {
+        cause: error,
+      });
+    },
+  );
   const { clusterId, createdAtMs, imageCatalog, index } = await authenticate(chunks, passphrase).catch(
     (error: unknown) => {
       if (!isSwarmError(error, "InvalidArgument")) throw error;
@@ -54,7 +64,7 @@ function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
   if (first === undefined)
     throw new SwarmError(
       "NotFound",
-      `the repository has no backup ${ref === "" ? "" : `${ref} `}of a cluster's state; --list shows what it holds`,
+      `the repository has no backup ${ref === "" ? "" : `${ref} `}of a cluster's state; ${LIST}`,
     );
   if (ref !== "" && others.length > 0) throw preconditionError(`backup ${ref} is ambiguous; give more of its ID`);
   if (others.some(({ clusterId }) => clusterId !== first.clusterId))

@@ -26,6 +26,7 @@ import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../store/store.ts";
 import { suspendRestoredUsers } from "../users/recovery.ts";
+import { beginRecovery, haltRecovery } from "./recovery/begin.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
@@ -82,6 +83,8 @@ export async function restoreGroup(
   await endBackupWork(draft);
   await dropEarlierHold(draft);
   await dropVolumeWork(draft);
+  if (request.recovery === undefined) await haltRecovery(draft);
+  else await beginRecovery(draft, request.recovery, { nodeId: request.nodeId, random });
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {
@@ -140,7 +143,7 @@ export async function endBackupWork(draft: Store): Promise<void> {
     });
 }
 
-function savedStore(clock: Clock, { index, state }: Backup): Store {
+export function savedStore(clock: Clock, { index, state }: Backup): Store {
   try {
     return draftStore(clock, { bytes: state, index });
   } catch (error) {

@@ -10,6 +10,7 @@ import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Certificate } from "../../proto/gen/certificates.ts";
 import { RouteConfig_Tls as Tls } from "../../proto/gen/route-specs.ts";
+import { isRehearsal } from "../../proto/model/recovery.ts";
 import { earlier } from "../pass.ts";
 import { Accounts } from "./account.ts";
 import { AcmeError, type OpenAcme } from "./acme.ts";
@@ -97,7 +98,7 @@ export class CertificateIssuer {
   #work(): readonly Work[] {
     const view = this.#deps.store.view();
     if (view.certificates.count() === 0) return [];
-    const sources = acmeOf(view) === undefined ? [Tls.INTERNAL] : [Tls.INTERNAL, Tls.ACME];
+    const sources = acmeOf(view) === undefined || isRehearsal(view) ? [Tls.INTERNAL] : [Tls.INTERNAL, Tls.ACME];
     const origins = new Map<Tls, string>(sources.map((source) => [source, currentOrigin(view, source)]));
     return view.certificates.all().flatMap((certificate): Work | readonly [] => {
       const { failure, id, order, origin, renewAtMs, renewalCheckAtMs, source, unusedSinceMs } = certificate;

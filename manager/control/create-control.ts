@@ -55,6 +55,7 @@ import { getRouteCa, retryCertificate } from "./certificates.ts";
 import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
+import { recoveryStatus, resumeRecovery } from "./recovery.ts";
 
 export interface ControlDeps
   extends
@@ -95,6 +96,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getUnlockKey: asHandler(() => unlockKeyStatus(store.view(), deps.members())),
     getRestore: asHandler(() => restoreStatus(store.view())),
     applyRestore: () => applyRestore(store),
+    getRecovery: asHandler(() => recoveryStatus(store.view())),
+    resumeRecovery: (request) => store.update((tx) => resumeRecovery(tx, request)),
 
     createUser: (request) => createUser(deps, request),
     listUsers: paged(() => listUsers(store.view())),

@@ -16,6 +16,7 @@ import {
 import { isJob } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
+import { recoveryWarnings } from "../../proto/model/recovery.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
@@ -59,7 +60,7 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
 
 export function restoreWarnings(view: ReadTx): readonly string[] {
   const hold = restoreHoldOf(view);
-  if (hold === undefined) return [];
+  if (hold === undefined) return recoveryWarnings(view);
   return hold.applying
     ? [`a restored backup is being applied; ${STATUS_COMMAND} lists what is left`]
     : [`a restored backup is not applied yet; ${STATUS_COMMAND} lists what differs, and ${APPLY_COMMAND} applies it`];

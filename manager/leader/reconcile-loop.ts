@@ -51,6 +51,7 @@ import { HomePass } from "../volumes/home-pass.ts";
 import { NeedsPass } from "../volumes/placement/needs-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
 import { MovePass } from "../volumes/moves/pass.ts";
+import { RecoveryPass } from "../volumes/recovery/pass.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -75,6 +76,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
     new VolumeRestorePass(newTaskId),
+    new RecoveryPass(newTaskId),
     new EpochPass(newTaskId),
     new HomePass(),
     new NeedsPass(),

@@ -13,6 +13,7 @@ import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
 import type { ImageExporter } from "../../proto/model/image/backup.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
+import { isRehearsal } from "../../proto/model/recovery.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
@@ -201,7 +202,7 @@ export class LeaderServices {
     });
     group.spawn((stop) => issuer.run(stop));
     const { redis, history, imageExporter: exporter, repositories } = this.#options;
-    if (repositories !== undefined) {
+    if (repositories !== undefined && !isRehearsal(store.view())) {
       const backups = new BackupWorker({
         repositoryActivity: this.#repositoryActivity,
         store,

@@ -34,6 +34,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
   "getUnlockKey",
   "getRestore",
+  "getRecovery",
   "getFailover",
   "listNodes",
   "getNode",

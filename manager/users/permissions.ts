@@ -9,6 +9,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getUnlockKey: "admin",
   getRestore: "admin",
   applyRestore: "admin",
+  getRecovery: "admin",
+  resumeRecovery: "admin",
   createUser: "admin",
   listUsers: "admin",
   getUser: "admin",

@@ -22,6 +22,7 @@ import { adviceText, removal } from "./remedies/remedies.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
+import { awaitedRecovery } from "./recovery/gate.ts";
 
 export interface VolumeFilter extends Filter {
   /**
@@ -44,6 +45,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   const { tx, task } = requested;
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
+  const recovering = awaitedRecovery(tx, task);
+  if (recovering !== undefined) return nowhere(recovering.reason);
   const move = moveAwaitedBy(tx, service, task);
   if (isPlaceholder(task)) return only(({ node }) => node.id === move?.targetNodeId);
   // Until the move stops the tasks, they may still start on the source.

@@ -42,3 +42,16 @@ export function isRecovering(view: View): boolean {
 export function isAwaited({ state }: RecoveredVolume): boolean {
   return state === State.PENDING || state === State.FAILED;
 }
+
+/** Whether the volume's scheduled backups must not start. */
+export function pausesBackups(view: View, name: string): boolean {
+  return isRehearsal(view) || recoveryOf(view)?.volumes.some((each) => each.name === name && isAwaited(each)) === true;
+}
+
+export function recoveryWarnings(view: View): readonly string[] {
+  const isUnfinished = recoveryOf(view)?.volumes.some(isAwaited) === true;
+  return [
+    ...(isRehearsal(view) ? [REHEARSAL_WRITES_NOTHING] : []),
+    ...(isUnfinished ? ['some volumes are not recovered yet; "tsswarm system recover" shows what they wait for'] : []),
+  ];
+}

@@ -1,4 +1,4 @@
-// Follows the recovery guide word for word: backs up a cluster with PostgreSQL to an S3 server, destroys every node, and
+// Follows the recovery guide's manual steps: backs up a cluster with PostgreSQL to an S3 server, destroys every node, and
 // rebuilds it from the S3 credentials, the passphrase and a registry.
 
 import assert from "node:assert/strict";
@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { stringify } from "yaml";
-import { labNodePaths, switchNamespace } from "../../deploy/lab/lab.ts";
-import { BIN_DIR, unmountAll } from "../../deploy/lab/process.ts";
+import { switchNamespace } from "../../deploy/lab/lab.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { startLabRegistry } from "../cluster/support/lab-registry.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -32,9 +32,10 @@ after(() => s3.stop());
 /** All that the operator keeps. */
 const safe = `${lab.scratch}/safe`;
 
-/** The commands under each heading of the section, in order. */
+/** The commands under each heading of the preparation and the steps, in order. */
 const steps = new Map(
-  (/^## Recover from losing every node\n(.*?)^## /ms.exec(GUIDE)?.[1] ?? "")
+  (GUIDE.match(/^### Prepare\n.*?(?=^##)|^## Recover step by step\n.*?(?=^## )/gms) ?? [])
+    .join("")
     .split(/^### /m)
     .map((part) => [part.split("\n")[0], part.match(/^ {4}(?:.*\\\n)*.*$/gm) ?? []] as const)
     .filter(([, commands]) => commands.length > 0),
@@ -77,20 +78,6 @@ async function deployShop(): Promise<void> {
   for (const name of ["postgres.tar", "password", "stack.yml", "docker"]) await rm(path(name), { recursive: true });
 }
 
-/** The new hosts have the old names and addresses, and nothing else. */
-async function replaceAllHosts(): Promise<void> {
-  const names = lab.lab.nodes.map(({ name }) => name);
-  await Promise.all(names.map((name) => lab.powerOff(name)));
-  for (const name of names) {
-    const { runDir, stateDir } = labNodePaths(lab.lab.name, name);
-    for (const dir of [stateDir, runDir]) {
-      await unmountAll(dir);
-      await rm(dir, { recursive: true });
-    }
-    await lab.start(name);
-  }
-}
-
 test("cluster, stack and database are rebuilt after every node was destroyed", async () => {
   await mkdir(safe);
   await writeFile(`${safe}/passphrase`, "correct horse battery staple\n");
@@ -110,7 +97,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   }
 
   assert.match(await follow("Prepare"), /no images other than tsswarm\/demo:1@sha256:\w{64}, which/);
-  await replaceAllHosts();
+  await lab.replaceHosts(["m1", "w1"]);
 
   const restored = await follow("Restore the cluster's state");
   const before = restored.match(/^\w{8}(?= +\S+Z +shop_data )/gm);

@@ -41,7 +41,7 @@ export async function connect(remote: Remote, passphrase: string, signal: AbortS
     return identify(operator, signal);
   });
   const known = { ...repository, repositoryId, series: repository.series || newId(random) };
-  if ((await keyId(remote, signal)) !== undefined) return known;
+  if (repository.readOnly === true || (await keyId(remote, signal)) !== undefined) return known;
   if ((await keys(operator, signal)).length >= KEYS_MAX) {
     const text = `it has ${KEYS_MAX} keys, the most that restic tries; remove unused ones with 'restic key remove'`;
     throw repositoryError(repository, { code: "ResourceExhausted", text });

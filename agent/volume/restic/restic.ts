@@ -9,6 +9,7 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
+import { REHEARSAL_WRITES_NOTHING } from "../../../proto/model/recovery.ts";
 import { hasCause, repositoryError, resticFailure, stoppedFailure } from "./failure.ts";
 import { CA_FILE, type Environment, type Invocation, checkRepository, resticProgram } from "./program.ts";
 import { type Limits, supervise } from "./supervise.ts";
@@ -107,6 +108,8 @@ export class Restic {
   ): Promise<Outcome> {
     const { command, dirs, repository } = run;
     const { clock, environment, limits = command.limits, path = findProgram("restic"), random } = this.options;
+    if (repository.readOnly === true && command.access === "write")
+      throw new SwarmError("FailedPrecondition", REHEARSAL_WRITES_NOTHING);
     if (path === undefined)
       throw new SwarmError("FailedPrecondition", "restic is not installed on this node; run 'apt install restic'");
     const mounts = [...(command.mounts ?? [])];

@@ -67,6 +67,6 @@ export async function fetchBackup(
   return { backup: uploads(chunks, header), missingImages };
 }
 
-function utc(atMs: number): string {
+export function utc(atMs: number): string {
   return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
 }

@@ -11,6 +11,7 @@ import { pipeBackup, writeBackup } from "./backup-file.ts";
 import { readPassphrase, takeBackup } from "./backup-secrets.ts";
 import { addRestore } from "./restore.ts";
 import { addShutdown } from "./shutdown.ts";
+import { addRecover } from "./recover/command.ts";
 
 const UNENCRYPTED =
   "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords: use --passphrase-file, or --unencrypted to accept that.";
@@ -47,6 +48,7 @@ export function addSystem(command: Command, context: Context): void {
     });
 
   addRestore(command.command("restore"), context);
+  addRecover(command.command("recover"), context);
   addDialStdio(command.command("dial-stdio"), context);
   addShutdown(command.command("shutdown"), context);
 }

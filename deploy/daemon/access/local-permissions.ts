@@ -14,6 +14,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   readAudit: "admin",
   createDashboardLink: "view",
   backup: "admin",
+  recoverCluster: "admin",
   restoreCluster: "admin",
   listRepository: "admin",
   fetchClusterState: "admin",

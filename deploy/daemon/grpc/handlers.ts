@@ -92,6 +92,8 @@ export function localHandlers(
         throw strictError("backup-encryption", "this daemon writes only encrypted backups: use --passphrase-file");
       for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },
+    recoverCluster: async (request, { signal }) =>
+      (await import("../recover.ts")).recoverCluster({ node, repositories }, request, signal),
     async *restoreCluster(requests, { signal }) {
       const { header, backup } = await openRestore(requests);
       yield await node.restore({ header, backup }, signal);

@@ -56,7 +56,7 @@ export function recoveryHandlers(
   };
 }
 
-function repositoryOf({ passphrase, repository }: RepositoryRequest): BackupRepository {
+export function repositoryOf({ passphrase, repository }: RepositoryRequest): BackupRepository {
   if (repository === undefined || passphrase.trim() === "") throw invalid("specify a repository and its passphrase");
   return withPassphrase(repository, passphrase);
 }

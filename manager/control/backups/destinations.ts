@@ -19,6 +19,7 @@ import { BACKUPS } from "../../../proto/model/volume/features.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
+import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { whyLocked } from "../../volumes/backups/jobs.ts";
 import { isRestoring } from "../../volumes/backups/restores.ts";
@@ -47,6 +48,7 @@ export async function addDestination(
     checkUnshared(view, { name, repository: requested });
   };
   // Fail before a repository is created. The error of `require` names the managers to upgrade.
+  checkNoRehearsal(deps.store.view());
   checkNew(deps.store.view());
   if (!deps.store.supports(BACKUPS)) await deps.store.update((tx) => tx.require(BACKUPS));
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);

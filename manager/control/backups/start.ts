@@ -5,6 +5,7 @@ import type { StartBackupRequest, StartBackupResponse } from "../../../proto/gen
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { isRunning, newState, started, withoutSchedules } from "../../volumes/backups/runs.ts";
+import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import { currentCopies, sourceOf } from "../../volumes/backups/source.ts";
 import { UNSCHEDULED_MAX } from "../../volumes/backups/states.ts";
 import { hostOf } from "../../volumes/copies.ts";
@@ -19,6 +20,7 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
     if (volume !== "") checkVolumeName(volume);
     else if (nodeRef !== "") throw new SwarmError("InvalidArgument", "--node applies only to the backup of a volume");
     const destination = findDestination(tx, request.destination);
+    checkNoRehearsal(tx);
     repositoriesOf(deps);
     repositoryOf(destination);
     const stored = tx.backupStates.byVolume(volume).find((state) => state.destinationName === destination.name);

@@ -6,6 +6,7 @@ import { type CronSchedule, CronSchedule_Concurrency } from "../../../proto/gen/
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { isRehearsal } from "../../../proto/model/recovery.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
@@ -52,7 +53,7 @@ export class JobPass implements Pass {
       this.#timetables.delete(id);
       return 0;
     }
-    const info = { now: run.now, run: runOf(tx, found), timetable: this.#timetable(found) };
+    const info = { now: run.now, run: runOf(tx, found), timetable: this.#timetable(tx, found) };
     const jobStatus = nextJobStatus(found, info);
     const service = { ...found, jobStatus };
     if (jobStatus !== found.jobStatus) {
@@ -65,9 +66,10 @@ export class JobPass implements Pass {
     return isDone ? tasks.length : "full";
   }
 
-  #timetable({ id, spec }: NormalizedService): ParsedSchedule | undefined {
+  #timetable(tx: WriteTx, { id, spec }: NormalizedService): ParsedSchedule | undefined {
     const schedule = scheduleOf(spec);
     if (schedule === undefined) return undefined;
+    if (isRehearsal(tx)) return { kind: "invalid", reason: "a rehearsal of a recovery runs no scheduled jobs" };
     const read = this.#timetables.get(id);
     if (read?.schedule === schedule) return read.timetable;
     const timetable = parseJobSchedule(schedule);

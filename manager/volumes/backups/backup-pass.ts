@@ -6,6 +6,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { backupErrorOf, nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
+import { pausesBackups } from "../../../proto/model/recovery.ts";
 import { type NewId, type Pass, earlier } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -142,7 +143,7 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
   }
   if (now < attemptAtMs) return attemptAtMs;
   // Until the restored state is applied, it may be wrong about where the data is.
-  if (restoreHoldOf(tx) !== undefined) return null;
+  if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, state.volume)) return null;
   // The state then records the volumes' homes and backups as of the same run.
   const isEarly = state.volume === "" && now < attemptAtMs + STATE_WAIT_MS;
   if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other)))

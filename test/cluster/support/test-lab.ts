@@ -9,7 +9,7 @@ import { after } from "node:test";
 import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { LAB_NETWORK, type Lab, labDir, listLabs, nodeOf, labNodePaths, planLab } from "../../../deploy/lab/lab.ts";
 import { type Direction, cutNode, healNode } from "../../../deploy/lab/network.ts";
-import { BIN_DIR, daemonPid, killDaemon, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
+import { BIN_DIR, daemonPid, killDaemon, powerOff, startDaemon, unmountAll } from "../../../deploy/lab/process.ts";
 import type { Topology } from "../../../deploy/lab/topology.ts";
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
@@ -179,6 +179,19 @@ export class TestLab {
   async start(node: string): Promise<void> {
     await startDaemon(this.#lab, nodeOf(this.#lab, node));
     await untilUp(this.#lab, nodeOf(this.#lab, node), bound());
+  }
+
+  /** The new hosts have the old names and addresses, and nothing else. */
+  async replaceHosts(nodes: readonly string[]): Promise<void> {
+    await Promise.all(nodes.map((node) => this.powerOff(node)));
+    for (const node of nodes) {
+      const { runDir, stateDir } = labNodePaths(this.#lab.name, node);
+      for (const dir of [stateDir, runDir]) {
+        await unmountAll(dir);
+        await rm(dir, { recursive: true });
+      }
+      await this.start(node);
+    }
   }
 
   /** Stops the node's daemon gracefully. */

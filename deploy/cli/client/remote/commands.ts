@@ -5,7 +5,7 @@ import type { StoredContext } from "../../contexts/parse.ts";
 import type { Selection, Target } from "../../contexts/selection.ts";
 
 /** They change what a node is, so the user must have said which node. */
-const NAMED_NODE = /^(swarm (init|join|leave)|system (restore|shutdown))$/;
+const NAMED_NODE = /^(swarm (init|join|leave)|system (recover|restore|shutdown))$/;
 /** They delete a node's data, so they go only to the first endpoint. */
 const NO_FAILOVER = /^((system|container|image|volume|network|builder) prune|(container|image|volume) rm|rmi?)$/;
 /** They change a container by name, and another manager may have one of the same name. */

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { encryptBackup } from "../../../../manager/backup/encryption.ts";
 import { encodeBackup } from "../../../../manager/backup/format.ts";
 import { type FetchedState, fetchClusterState } from "../../../../manager/backup/from-repository.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
@@ -16,7 +17,7 @@ const encrypted = (passphrase: string): Promise<Uint8Array[]> =>
   Array.fromAsync(encryptBackup(plain, passphrase, seededRandom(1)));
 
 function fetch(
-  chunks: readonly Uint8Array[],
+  chunks: readonly (Promise<never> | Uint8Array)[],
   listed: readonly Partial<StoredBackup>[],
   ref = "",
 ): Promise<FetchedState> {
@@ -48,4 +49,9 @@ test("the choice must be unambiguous", async () => {
   await assert.rejects(fetch([], []), /has no backup of a cluster's state/);
   await assert.rejects(fetch([], [{}, { id: "bb22", clusterId: "c2" }]), /several clusters/);
   await assert.rejects(fetch([], [{}, { id: "aa22" }], "aa"), /ambiguous/);
+});
+
+test("a state that cannot be read names the previous one", async () => {
+  const damaged = [Promise.reject(new SwarmError("Internal", "a pack is missing"))];
+  await assert.rejects(fetch(damaged, [{}, { id: "bb22" }]), /aa11: a pack is missing; .* --backup bb22/);
 });

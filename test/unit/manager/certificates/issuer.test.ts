@@ -7,8 +7,10 @@ import { AcmeError } from "../../../../manager/certificates/acme.ts";
 import { draftStore } from "../../../../manager/membership/initial-state.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { withUpdate } from "../../../../manager/store/with-update.ts";
+import { setRecovery } from "../../../../manager/volumes/recovery/pass.ts";
 import { RouteConfig_Tls as Tls } from "../../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
+import { Recovery } from "../../../../proto/gen/recovery.ts";
 import { HOST } from "../../../support/certificate-cluster.ts";
 import { LOCAL, refusal } from "../../../support/network-control.ts";
 import { ACME, HOUR_MS, MINUTE_MS, type Stage, stage } from "./fake-ca.ts";
@@ -59,6 +61,14 @@ for (const isRenewal of [false, true])
     }
     assert.ok(nth > 20, `only ${nth} points`);
   });
+
+test("the rehearsal of a recovery never calls the CA", async (t) => {
+  const s = await stage(t);
+  await s.cluster.store.update((tx) => setRecovery(tx, Recovery.create({ rehearsal: true })));
+  await ordered(s);
+  await s.clock.advance(HOUR_MS);
+  assert.deepEqual([s.ca.calls.length, s.cluster.store.view().certificates.count()], [0, 1]);
+});
 
 test("a cluster without routes has no timer, account or certificate", async (t) => {
   const { ca, clock, cluster } = await stage(t);

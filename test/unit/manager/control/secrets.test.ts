@@ -66,6 +66,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getUnlockKey: {},
   getRestore: {},
   applyRestore: {},
+  getRecovery: {},
+  resumeRecovery: { skip: [] },
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
   setWebhook: {
     url: "https://h.example/secret-webhook-url",

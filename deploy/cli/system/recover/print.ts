@@ -1,0 +1,59 @@
+// Prints what a recovery will do, and what it leaves to the operator.
+
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import type { RecoverResponse } from "../../../../proto/gen/local.ts";
+import { type RecoveredVolume, RecoveredVolume_State as State, Recovery } from "../../../../proto/gen/recovery.ts";
+import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { type Context, print, warn } from "../../context.ts";
+import { table } from "../../format/table.ts";
+import { joinTokenText } from "../../swarm/join-token.ts";
+import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
+import { utc } from "../restore-repository.ts";
+
+export function printPlan(
+  context: Context,
+  { clusterId, recovery = Recovery.create(), warnings }: RecoverResponse,
+): void {
+  const { backupAtMs, backupId, lostNodes, rehearsal, volumes } = recovery;
+  print(context, `Backup ${shortBackupId(backupId)} holds the state of cluster ${clusterId} at ${utc(backupAtMs)}.`);
+  const removed = rehearsal ? "left out of the rehearsal" : "removed";
+  print(context, `\nThese nodes will be ${removed}. A new node with the same host name gets the labels.`);
+  const nodes = lostNodes.map(({ hostname, spec }) => [
+    hostname,
+    spec?.role === NodeRole.MANAGER ? "manager" : "worker",
+    Object.entries(spec?.labels ?? {})
+      .map((label) => label.join("="))
+      .join(","),
+  ]);
+  print(context, table([["HOSTNAME", "ROLE", "LABELS"], ...nodes]));
+  const rows = volumes.flatMap((volume) => {
+    if (volume.backup === undefined || volume.state !== State.PENDING) return [];
+    const { createdAtMs, destination, id, sizeBytes } = volume.backup;
+    return [[volumeTitle(volume), shortBackupId(id), utc(createdAtMs), printDecimalBytes(sizeBytes), destination]];
+  });
+  if (rows.length > 0) {
+    print(context, "\nThese volumes will be restored, each as soon as a node fits.");
+    print(context, table([["VOLUME", "BACKUP", "CREATED", "SIZE", "DESTINATION"], ...rows]));
+  }
+  print(context, "");
+  for (const volume of volumes.filter(({ state }) => state !== State.PENDING))
+    warn(context, `WARNING: volume ${volumeTitle(volume)} will not be restored: ${volume.message}.`);
+  for (const warning of warnings) warn(context, `WARNING: ${warning}.`);
+}
+
+export async function printNextSteps(context: Context): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  const { nodeId } = await (await context.local()).info({ nodeIdOnly: true }, { signal });
+  const addr = (await control.getNode({ ref: nodeId }, { signal })).managerStatus?.addr ?? "";
+  const { recovery, rootCa } = await control.getCluster({}, { signal });
+  warnOfUnconfirmedUsers(context, await control.getRestore({}, { signal }));
+  context.stdout.write(`\n${joinTokenText("worker", { addr, token: rootCa?.joinTokenWorker ?? "" })}`);
+  if (recovery?.lostNodes.some(({ spec }) => spec?.role === NodeRole.MANAGER) === true)
+    context.stdout.write(joinTokenText("manager", { addr, token: rootCa?.joinTokenManager ?? "" }));
+}
+
+export function volumeTitle({ hostname, name }: RecoveredVolume): string {
+  return hostname === "" ? name : `${name} (${hostname})`;
+}

@@ -1,0 +1,51 @@
+// Decides which tasks must not start during a recovery or its rehearsal, whatever their volume policy.
+
+import { RecoveredVolume_State as State, type RecoveredVolume } from "../../../proto/gen/recovery.ts";
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { isAwaited, isRehearsal, recoveryOf } from "../../../proto/model/recovery.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
+import { dataMountsOf, mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import type { VolumeTask } from "../uses.ts";
+
+export interface RecoveryWait {
+  readonly reason: string;
+  readonly needsOperator: boolean;
+}
+
+/** Undefined if the task may start. */
+export function awaitedRecovery(tx: ReadTx, task: NormalizedTask): RecoveryWait | undefined {
+  const external = isRehearsal(tx) ? dataMountsOf(task.spec.container.mounts).find(isExternal) : undefined;
+  if (external !== undefined) {
+    const reason = `a rehearsal does not write to volume ${external.source}, whose storage the real cluster may be using`;
+    return { reason, needsOperator: true };
+  }
+  const awaited = recoveryOf(tx)?.volumes.filter((each) => isAwaited(each) && needs(tx, task, each)) ?? [];
+  const failed = awaited.find(({ state }) => state === State.FAILED);
+  if (failed !== undefined)
+    return { reason: `volume ${failed.name} was not recovered: ${failed.message}`, needsOperator: true };
+  return awaited[0] && { reason: `it is waiting for the recovery of volume ${awaited[0].name}`, needsOperator: false };
+}
+
+/** A name that depends on the node is compared by the text before and after its placeholders. */
+export function mayMount(task: VolumeTask, mount: Mount, name: string): boolean {
+  if (storageKindOf(mount) !== "local") return false;
+  const source = mountSourceForSlot(mount, task);
+  if (!isTemplate(source)) return source === name;
+  return name.startsWith(source.split("{{")[0] ?? "") && name.endsWith(source.split("}}").at(-1) ?? "");
+}
+
+function needs(tx: ReadTx, task: NormalizedTask, { hostname, name, services }: RecoveredVolume): boolean {
+  if (!task.spec.container.mounts.some((mount) => mayMount(task, mount, name))) return false;
+  if (hostname === "") return true;
+  // Only the task of a global service has its node already.
+  const node = tx.nodes.get(task.nodeId);
+  if (node !== undefined) return node.description.hostname === hostname;
+  const hasOwnCopy = tx.volumes.byName(name).some(({ homeOf }) => homeOf.includes(task.serviceName));
+  return !hasOwnCopy || services.includes(task.serviceName);
+}
+
+function isExternal(mount: Mount): boolean {
+  return mount.type === Mount_Type.VOLUME && storageKindOf(mount) === "shared";
+}
