@@ -34,7 +34,7 @@ volumes:
 `;
 const SCHEDULE = '    x-tsswarm: {backup: {destination: bucket, schedule: "* * * * *", keep: {last: 1}}}\n';
 
-/** The backup that retention must remove. */
+/** The backup that retention must keep. */
 let manualId = "";
 
 function file(name: string, text: string): string {
@@ -119,9 +119,12 @@ test("the cluster's state is backed up, and no event shows a secret", async () =
 test("the schedule runs under the new leader, and retention follows", async () => {
   const newer = new RegExp(`^(?!${manualId})\\w+\\n$`);
   await until(() => volume("backups shop_data --schedules --from bucket --format {{.LastBackupID}}"), newer);
-  await until(() => volume("backups shop_data --from bucket -q"), newer);
+  const first = (await volume("backups shop_data --schedules --from bucket --format {{.LastBackupID}}")).trim();
+  await until(
+    () => volume("backups shop_data --from bucket -q"),
+    new RegExp(`^(?!${first})\\w+\\n${manualId.trim()}\\n$`),
+  );
   await deploy(STACK);
-  // A backup that is in progress keeps its row.
   await until(() => volume("backups shop_data --schedules --from bucket --format {{.Schedule}}"), /^(none\n)?$/);
 });
 

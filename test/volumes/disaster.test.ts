@@ -126,13 +126,18 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
   const listed = async (): Promise<string> => lab.run("volume", "backups", "shop_data", "--quiet");
   const manual = await lab.run("volume", "backup", "shop_data", "--quiet");
   await lab.run("volume", "backup", "shop_data", "--schedule", "* * * * *", "--keep-last", "1");
+  const seen = new Set<string>();
   const remaining = await eventually(
-    () => listed().then((ids) => (ids.includes(manual) ? undefined : ids)),
-    () => "retention removes the rebuilt cluster's first backup",
-    { stepMs: 3_000 },
+    async () => {
+      const ids = await listed();
+      for (const id of ids.split("\n")) seen.add(id);
+      return [...seen].every((id) => ids.includes(id)) ? undefined : ids;
+    },
+    () => "retention removes the rebuilt cluster's first scheduled backup",
+    { boundMs: 180_000, stepMs: 3_000 },
   );
   assert.ok(
-    before.every((id) => remaining.includes(id)),
-    "retention leaves the backups from before the disaster",
+    [...before, manual].every((id) => remaining.includes(id)),
+    "retention leaves the manual backup and those from before the disaster",
   );
 });

@@ -58,6 +58,18 @@ export function printRetention(keep: BackupRetention | undefined): string {
   return texts.length === 0 ? "all" : texts.join(", ");
 }
 
+/** The distinct schedules and what each keeps, in the same order. Both are empty without a schedule. */
+export function printSchedules(state: BackupState): Readonly<Record<"keep" | "times", string>> {
+  const all = schedulesIn(state).map(({ schedule }) => schedule);
+  if (all.length === 0)
+    return { times: state.crons.join(", "), keep: state.crons.length === 0 ? "" : printRetention(state.keep) };
+  const distinct = [...new Map(all.map((each) => [printBackupSchedule(each), each])).values()];
+  return {
+    times: distinct.map(({ cron, timeZone }) => (timeZone ? `${cron} (${timeZone})` : cron)).join(", "),
+    keep: distinct.map(({ keep }) => printRetention(keep)).join("; "),
+  };
+}
+
 export function printBackupSchedule({
   cron,
   destination,

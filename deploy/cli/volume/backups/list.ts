@@ -11,7 +11,7 @@ import {
   nextAttemptAtMs,
   shortBackupId,
 } from "../../../../proto/model/volume/backup-health.ts";
-import { printRetention } from "../../../../proto/model/volume/backup-schedule.ts";
+import { printSchedules } from "../../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
@@ -111,17 +111,18 @@ function backupRow(backup: ListedBackup, { trunc }: BackupListOptions): Row {
 }
 
 function scheduleRow(state: BackupState, nowMs: number): Row {
-  const { crons, startedAtMs, succeededAtMs, volume } = state;
+  const { startedAtMs, succeededAtMs, volume } = state;
+  const { keep, times } = printSchedules(state);
   const nextAtMs = nextAttemptAtMs(state);
   const next = nextAtMs === undefined ? "" : nextTime(nextAtMs, nowMs);
   return {
     Destination: state.destinationName,
     Error: sanitizeLine(backupErrorOf(state)),
-    Keep: crons.length === 0 ? "" : printRetention(state.keep),
+    Keep: keep,
     LastBackup: lastTime(succeededAtMs, nowMs),
     LastBackupID: shortBackupId(state.snapshotId),
     NextRun: startedAtMs === 0 ? next : "running",
-    Schedule: crons.length === 0 ? "none" : crons.join(", "),
+    Schedule: times || "none",
     Services: state.services.join(","),
     Status: backupHealthOf(state, nowMs),
     Volume: volume === "" ? CLUSTER_STATE : volume,

@@ -106,6 +106,7 @@ test("schedules count their own backups, share one when due together, and keep t
   const cluster = await database(t, [HOURLY, RARE]);
   await passHours(cluster, 14);
   assert.deepEqual([hoursOf(cluster), cluster.state("data").runs], [[8, 12, 14], 14]);
+  assert.match(await cluster.ok("backups --schedules"), /@hourly, 0 \S+ \* \* \* +last 1; last 2 /);
   assert.match(await reschedule(cluster, [HOURLY]), /"0 \*\/4 \* \* \*" of volume data to disk ends/);
   await passHours(cluster, 3);
   assert.deepEqual(hoursOf(cluster), [8, 12, 17]);

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { CHECKS } from "../../../../../manager/alerts/detect.ts";
 import { chooseBackup, requireChosen } from "../../../../../manager/control/backups/choose.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
-import { originOf } from "../../../../../manager/volumes/origin.ts";
+import { originOf, restoredOrigin, withNewOrigin } from "../../../../../manager/volumes/origin.ts";
 import type { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { replicated } from "../../../../support/epoch-cluster.ts";
 import { COMPLETE, MoveCluster } from "../../../../support/move-cluster.ts";
@@ -118,6 +118,16 @@ test("a restore settles the choice, and expires nothing that was made before it"
   await passHours(cluster, 2);
   assert.deepEqual([hoursOf(cluster), alertsOf(cluster)], [[1, 2, 4], []]);
   assert.match(await cluster.ok("restore data --as copy"), /from backup 00000004/);
+});
+
+test("a recovery ignores an empty start after the state was saved, but follows a restore", async (t) => {
+  const cluster = await database(t, [HOURLY]);
+  await passHours(cluster, 1);
+  const copy = cluster.view.volumes.get("a.data") ?? assert.fail();
+  cluster.addBackup({ volume: "data", series: `own.${withNewOrigin(copy, cluster.nowMs).origin}` });
+  assert.equal(await followed(cluster), 1);
+  cluster.addBackup({ volume: "data", series: `own.${restoredOrigin(copy, cluster.nowMs)}` });
+  assert.equal(await followed(cluster), 3);
 });
 
 test("returning to the earlier copy continues its series", async (t) => {
