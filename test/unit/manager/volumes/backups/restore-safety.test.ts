@@ -25,6 +25,7 @@ async function open(t: TestContext): Promise<BackupCluster> {
 /** Service db runs on node a with volume data, which has one backup. */
 async function backedUp(t: TestContext, options?: SpecOptions): Promise<BackupCluster> {
   const cluster = await open(t);
+  if (options?.mode?.$case === "global") cluster.exempt.add("db");
   cluster.start("db", [local("data")], options);
   await cluster.ok("backup data --node a");
   return cluster;
