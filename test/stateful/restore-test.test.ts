@@ -22,7 +22,7 @@ const TEST = [
 ];
 
 const sql = async (text: string): Promise<string> =>
-  (await lab.run("exec", "db", "psql", "-U", "postgres", "-Atc", text)).trim();
+  (await lab.run("exec", "db.1", "psql", "-U", "postgres", "-Atc", text)).trim();
 
 test("pg_amcheck passes on a good backup, and finds a damaged page that restic cannot know about", async () => {
   const { scratch } = lab;
@@ -57,7 +57,7 @@ test("pg_amcheck passes on a good backup, and finds a damaged page that restic c
   await sql("VACUUM FREEZE ANALYZE ledger");
   await sql("CHECKPOINT");
   const table = `${DATA_DIR}/${await sql("SELECT pg_relation_filepath('ledger')")}`;
-  await lab.run("exec", "db", "sh", "-c", `echo damage | dd of=${table} bs=1 seek=5000 conv=notrunc`);
+  await lab.run("exec", "db.1", "sh", "-c", `echo damage | dd of=${table} bs=1 seek=5000 conv=notrunc`);
   await lab.run("volume", "backup", "data");
   const { code, stderr } = await lab.tsswarm("m1", TEST);
   assert.match(stderr, /the command exited with code 2: .*invalid page in block 0/);

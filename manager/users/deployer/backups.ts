@@ -1,14 +1,10 @@
-// Confines a deployer's backups, restores and schedules to the volumes of their stacks. The managers know only a
+// Confines a deployer's backups, restores and tests to the volumes of their stacks. The managers know only a
 // volume's name, so each job also names the stack that the node must find in the volume's label.
 
-import { equalValues } from "../../../proto/base/equal.ts";
-import type { BackupSchedules } from "../../../proto/gen/backup-specs.ts";
 import { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { isGranted } from "../../../proto/model/users/grants.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { backupHandlers } from "../../control/backups/handlers.ts";
 import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
@@ -16,63 +12,30 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { hostOf } from "../../volumes/copies.ts";
+import { stackOfName } from "./backup-schedules.ts";
 import { NOT_ON_MANAGERS } from "./limits.ts";
-import { StackNames, withServiceName } from "./names.ts";
+import { StackNames } from "./names.ts";
 import { checkTest, checkTestRun } from "./restore-tests.ts";
 import { Review } from "./review.ts";
-import type { ServiceScope } from "./rules.ts";
 
-type OwnMethod =
-  | "cancelVolumeRestore"
-  | "dismissBackupAlerts"
-  | "listBackups"
-  | "restoreVolume"
-  | "restoreVolumes"
-  | "startBackup"
-  | "watchBackup"
-  | "startRestoreTest"
-  | "cancelRestoreTest";
+const OWN_METHODS = [
+  "cancelRestoreTest",
+  "cancelVolumeRestore",
+  "dismissBackupAlerts",
+  "listBackups",
+  "restoreVolume",
+  "restoreVolumes",
+  "startBackup",
+  "startRestoreTest",
+  "watchBackup",
+] as const;
+
+type OwnHandlers = Pick<ClusterControl, (typeof OWN_METHODS)[number]>;
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
-export function ownBackups(deps: BackupDeps, user: NormalizedUser): Pick<ClusterControl, OwnMethod> {
+export function ownBackups(deps: BackupDeps, user: NormalizedUser): OwnHandlers {
   const handlers = backupHandlers({ ...deps, backupAccess: accessOf(user) });
-  const {
-    cancelVolumeRestore,
-    dismissBackupAlerts,
-    listBackups,
-    restoreVolume,
-    restoreVolumes,
-    startBackup,
-    watchBackup,
-  } = handlers;
-  const { cancelRestoreTest, startRestoreTest } = handlers;
-  return {
-    cancelVolumeRestore,
-    dismissBackupAlerts,
-    listBackups,
-    restoreVolume,
-    restoreVolumes,
-    startBackup,
-    watchBackup,
-    cancelRestoreTest,
-    startRestoreTest,
-  };
-}
-
-/** A deployer can keep any schedule that an admin set. */
-export function checkBackupSchedules({ schedules }: BackupSchedules, { before, review, spec }: ServiceScope): void {
-  for (const schedule of schedules) {
-    if (backupSchedulesOf(before ?? {}).some((had) => equalValues(had, schedule))) continue;
-    const name = withServiceName({ text: schedule.volume, service: spec.name });
-    // The mount of a granted volume names no stack, so the node would not check its label.
-    const isLent = isGranted(review.user, { kind: "volume", value: schedule.volume });
-    if (isLent || stackOfName(review.user, review.names, name) === undefined)
-      review.adminOnly(`scheduling backups of volume ${schedule.volume}, which is not a volume of the stack,`);
-  }
-}
-
-function stackOfName({ spec }: NormalizedUser, names: StackNames, name: string): string | undefined {
-  return spec.stacks.toSorted().findLast((stack) => names.problem({ name, stack }) === undefined);
+  return Object.fromEntries(OWN_METHODS.map((name) => [name, handlers[name]])) as OwnHandlers;
 }
 
 function accessOf(user: NormalizedUser): BackupAccess {

@@ -21,7 +21,7 @@ import { never } from "../../../proto/base/assert.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
 import { checkAttachment, checkPort } from "./network-rules.ts";
-import { checkBackupSchedules } from "./backups.ts";
+import { checkBackupSchedules } from "./backup-schedules.ts";
 import { checkRoutes } from "./route-rules.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 import { checkTemplates } from "./templates.ts";
