@@ -13,8 +13,8 @@ import { advanceVolume } from "./step.ts";
 
 /** A node chooses its own host name, so that must not earn it labels forever. */
 const INHERIT_MS = 86_400_000;
-/** A restore, its job, and a home that moves. */
-const STEP_CHANGES_MAX = 4;
+/** A restore, its jobs, and a home that moves. */
+const STEP_CHANGES_MAX = 8;
 /** Tasks also decide whether a node fits, but they change too often to check each time. */
 const RECHECK_MS = 10_000;
 

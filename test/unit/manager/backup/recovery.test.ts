@@ -187,7 +187,7 @@ test("a restore whose node goes down starts over on another", async (t) => {
   await exits(0, recover(cluster, START));
   cluster.silent.add("x");
   await join(cluster, "x");
-  assert.deepEqual(cluster.jobs(), ["restore x"]);
+  assert.deepEqual(cluster.jobs(), ["reserve x", "restore x"]);
   cluster.setState("x", NodeStatus_State.DOWN);
   cluster.changeNode("m", (node) => ({ ...node, spec: { ...node.spec, labels: { disk: "ssd" } } }));
   await cluster.pass();
