@@ -29,7 +29,7 @@ export function isIntact(tx: ReadTx, { missing, nodeId, reported }: NormalizedVo
 
 /**
  * Gives the services back to `previous`. Its new epoch also outranks an activation that the node has done but not yet
- * reported. If `previous` is lost, they stay with `copy` and wait, so that none starts empty.
+ * reported. If its node was removed, they stay with `copy` and wait, so that none starts empty.
  */
 export function undoActivation(
   tx: WriteTx,
@@ -42,6 +42,9 @@ export function undoActivation(
     else if (copy.disk === undefined) tx.volumes.update({ ...copy, homeOf: [], activation: undefined, hasData: false });
   } else if (awaitsActivation(copy)) {
     for (const { id } of epochJobsOf(tx, copy)) tx.volumeJobs.remove(id);
-    tx.volumes.update({ ...copy, activation: undefined });
+    const isMissing = previous !== undefined && tx.nodes.get(previous.nodeId) !== undefined;
+    const missingHome = { homeOf: copy.homeOf, hasData: true, missing: true, reported: true, stale: false };
+    if (isMissing) tx.volumes.update({ ...previous, ...missingHome, retirement: undefined });
+    tx.volumes.update({ ...copy, homeOf: isMissing ? [] : copy.homeOf, activation: undefined });
   }
 }

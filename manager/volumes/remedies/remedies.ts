@@ -9,7 +9,7 @@ import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "..
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import { needsOperator } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf, isHome } from "../copies.ts";
+import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
 import { hasReplicas, servicesOn } from "../replicas/desired.ts";
 import {
@@ -50,7 +50,7 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
     ...failovers(tx, copy),
     ...restores(tx, copy, startsEmpty),
     ...choices(tx, fit),
-    ...(startsEmpty ? [] : [isHome(copy) ? forgetting(tx, copy) : removal(tx, copy)]),
+    ...(startsEmpty ? [] : givingUp(tx, copy, service)),
   ];
 }
 
@@ -119,7 +119,9 @@ function withoutLoss(tx: ReadTx, copy: NormalizedVolumeCopy, nodes: readonly Nor
   const node = nodeArgument(tx, copy);
   return [
     { kind: "wait", action: "activate the node", command: `tsswarm node update --availability active ${node}` },
-    ...(availability === NodeSpec_Availability.DRAIN ? [draining(tx, copy)] : moves(tx, copy, nodes)),
+    ...(availability === NodeSpec_Availability.DRAIN && isHomeInUse(tx, copy)
+      ? [draining(tx, copy)]
+      : moves(tx, copy, nodes)),
   ];
 }
 
@@ -137,9 +139,13 @@ function leavingBehind(tx: ReadTx, service: NormalizedService | undefined): read
   return [{ kind: "forget", action: "leave the data behind", command, isForDeployers: true }];
 }
 
-function forgetting(tx: ReadTx, home: NormalizedVolumeCopy): Remedy {
-  const node = hasSeveralHomes(tx, home) ? ` --node ${nodeArgument(tx, home)}` : "";
-  return { kind: "forget", action: "start on an empty volume", command: `tsswarm volume forget ${home.name}${node}` };
+/** Never suggests giving up the home of another service. */
+function givingUp(tx: ReadTx, copy: NormalizedVolumeCopy, service: NormalizedService | undefined): readonly Remedy[] {
+  if (!isHome(copy)) return whyLost(tx, copy) === undefined ? [removal(tx, copy)] : leavingBehind(tx, service);
+  if (service !== undefined && !copy.homeOf.includes(service.spec.name) && isHomeInUse(tx, copy))
+    return leavingBehind(tx, service);
+  const node = hasSeveralHomes(tx, copy) ? ` --node ${nodeArgument(tx, copy)}` : "";
+  return [{ kind: "forget", action: "start on an empty volume", command: `tsswarm volume forget ${copy.name}${node}` }];
 }
 
 export function removal(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {

@@ -141,6 +141,20 @@ for (const loss of ["lose", "removeNode"] as const)
     assert.equal(cluster.first("db").nodeId, "b");
   });
 
+test("after a cancelled failover, a missing home is used again when its disk returns", async (t) => {
+  const cluster = await database(t);
+  const disk = cluster.disks.get("a.data") ?? {};
+  cluster.disks.delete("a.data");
+  cluster.reportVolumes("a");
+  cluster.report(cluster.first("db"), TaskState.FAILED);
+  cluster.silent.add("b");
+  await cluster.ok("failover data --detach");
+  await cluster.ok("cancel data");
+  cluster.setDisk("a.data", disk);
+  await recover(cluster);
+  assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);
+});
+
 test("moves and restores are listed and can be cancelled", async (t) => {
   const cluster = await database(t);
   await cluster.ok("backup data");
