@@ -148,7 +148,7 @@ test("a disk that fills up during a restore is reported as the node's", async (t
   const { backUp, restore, volumes } = await open(t, "tmpfs");
   const data = await createVolume(volumes);
   writeFileSync(join(data, "file"), Buffer.alloc(2 ** 20, 1));
-  const progress = (): void => void shell("yes >> filler 2>/dev/null || true", data);
+  const progress = (): void => shell("yes >> filler 2>/dev/null || true", data);
   await assert.rejects(restore({ snapshotId: await backUp() }, { progress }), {
     message: /^the node ran out of disk space for volume copy/,
   });

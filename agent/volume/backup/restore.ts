@@ -6,7 +6,7 @@ import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { checkStack } from "../request.ts";
 import { despitePrune } from "../restic/pack-index.ts";
-import { LONG, type Restic, SHORT } from "../restic/restic.ts";
+import { LONG, type Restic } from "../restic/restic.ts";
 import { type Remote, findBackup } from "../restic/snapshots.ts";
 import { resticMinor } from "../restic/version.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies } from "../types.ts";

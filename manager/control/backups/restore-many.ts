@@ -85,7 +85,7 @@ function beginGroup(
     if (skipped !== undefined) return VolumeRestoreStart.create({ volume, skipped, restore });
     const { backup, warnings } = requireChosen(newestBackup(tx, backups.get(volume) ?? [], { volume }));
     const begun = beginRestore(tx, { ...access, backup, volume, overwrite, stop, groupId, newId: () => newId(random) });
-    return VolumeRestoreStart.create({ ...begun, volume, warnings: [...warnings, ...begun.warnings] });
+    return { ...begun, volume, warnings: [...warnings, ...begun.warnings], skipped: "", error: "" };
   };
   try {
     return tx.nested(() => group.map(begin));

@@ -9,7 +9,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
 import { failureOf, stallsAtMs } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
-import { type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
+import { type Replacement, type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 
 export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
   const own = checkOwn(tx, restore, now);
@@ -46,12 +46,16 @@ function isQueued(tx: ReadTx, { nodeId, status }: NormalizedVolumeJob): boolean 
 
 /** What a downloaded restore still waits for. */
 export function whyNotInstalling(tx: ReadTx, restore: NormalizedVolumeRestore): string | undefined {
-  const { nodeId, volume } = restore;
+  const { volume } = restore;
   if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
+  if (isBeingBackedUp(tx, restore)) return `volume ${volume} is being backed up`;
   const [task] = tasksInTheWay(tx, restore);
-  if (task !== undefined) return `task ${taskName(task)} has yet to stop`;
-  const isRead = tx.volumeJobs
+  return task && `task ${taskName(task)} has yet to stop`;
+}
+
+/** A node does not replace a volume that a backup is reading. */
+export function isBeingBackedUp(tx: ReadTx, { nodeId, volume }: Replacement): boolean {
+  return tx.volumeJobs
     .byVolume(volume)
     .some((job) => job.work?.$case === "backup" && job.nodeId === nodeId && !isFinished(job));
-  return isRead ? `volume ${volume} is being backed up` : undefined;
 }

@@ -8,13 +8,17 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { WriteTx } from "../../store/tx.ts";
+import { isBeingBackedUp } from "./restore-download.ts";
 import { isReserved, unreservedNodes } from "./restore-reservations.ts";
 import { groupOf, tasksInTheWay } from "./restores.ts";
 
-/** Nothing is stopped for a restore that a standalone container is about to fail. */
+/** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup. */
 export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
   const isClear = (restore: VolumeRestore): boolean =>
-    restore.error === "" && unreservedNodes(tx, restore).length === 0 && isReserved(tx, restore);
+    restore.error === "" &&
+    unreservedNodes(tx, restore).length === 0 &&
+    isReserved(tx, restore) &&
+    !isBeingBackedUp(tx, restore);
   return tx.volumeRestores
     .all()
     .filter((restore) => restore.stop && restore.phase === Phase.DOWNLOADING && groupOf(tx, restore).every(isClear))

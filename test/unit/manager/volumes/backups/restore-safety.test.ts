@@ -13,6 +13,7 @@ import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { replicated } from "../../../../support/epoch-cluster.ts";
 import { type SpecOptions, local, specOf } from "../../../../support/volume-cluster.ts";
 
 async function open(t: TestContext): Promise<BackupCluster> {
@@ -34,6 +35,7 @@ async function backedUp(t: TestContext, options?: SpecOptions): Promise<BackupCl
 /** Reports for a silent node that it has reserved the volume, and how its download stands. */
 async function download(cluster: BackupCluster, volume: string, outcome: State = State.SUCCEEDED): Promise<void> {
   for (const job of cluster.view.volumeJobs.byVolume(volume)) {
+    if (job.work?.$case === "backup") continue;
     const state = job.work?.$case === "reserve" ? State.RUNNING : outcome;
     const status = { ...job.status, state, doneBytes: 1, changedAtMs: cluster.nowMs };
     cluster.commit((tx) => tx.volumeJobs.update({ ...job, status }));
@@ -183,6 +185,29 @@ test("--stop does not stop a task that could not start again, and is not sent to
   await cluster.fails("restore data --overwrite --stop", /could not start on host-a again/);
   const call = { name: "restoreVolume", request: { stop: true } };
   assert.throws(() => checkLeaderSupports(call, { level: 3, version: "0.3.0", addr: "m1" }), /--stop/);
+});
+
+test("a task runs on while its restore waits for a backup", async (t) => {
+  const cluster = await backedUp(t);
+  const { id } = cluster.first("db");
+  cluster.silent.add("a");
+  await cluster.ok("backup data -d");
+  await cluster.ok("restore data --overwrite --stop -d");
+  await download(cluster, "data");
+  assert.deepEqual([phases(cluster), cluster.first("db").id], [[Phase.DOWNLOADING], id]);
+  await heal(cluster);
+  assert.deepEqual(phases(cluster), [Phase.COMPLETE]);
+});
+
+test("replicas follow a restored volume, also one that took a replica's place", async (t) => {
+  const cluster = await open(t);
+  cluster.start("db", [replicated("data", { replicas: "3" })]);
+  await cluster.ok("backup data");
+  for (const node of ["a", "b"]) {
+    await cluster.ok(`restore data --overwrite --stop --node ${node}`);
+    assert.equal(cluster.first("db").nodeId, node);
+    assert.equal(cluster.disks.get("c.data")?.epoch, cluster.disks.get(`${node}.data`)?.epoch);
+  }
 });
 
 /** Stack shop has two volumes in one task on node a, and stack blog has one on node b. */
