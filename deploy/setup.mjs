@@ -60,7 +60,7 @@ const PACKAGES = {
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk", ...BROWSER],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
-  volumes: [...TEST, "fuse3", "attr", "acl", ...BROWSER, ...POSTGRES_LIBRARIES],
+  volumes: [...TEST, "fuse3", "attr", "acl", "openssh-client", ...BROWSER, ...POSTGRES_LIBRARIES],
   security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "vdeplug", "nginx-light", ...POSTGRES_LIBRARIES],
   vm: [
     ...RUN,
@@ -136,7 +136,7 @@ const TOOLS = {
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
-  volumes: ["postgresql", "registry-tools"],
+  volumes: ["postgresql", "registry-tools", "sshd"],
   security: ["postgresql", "dockerd"],
   vm: ["postgresql"],
   bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble", "postgresql", "sshd"],

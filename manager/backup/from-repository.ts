@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
+import type { BackupSource } from "../../proto/model/image/backup.ts";
 import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
 import { decryptBackup } from "./encryption.ts";
 import { type BackupHeader, decodeBackup } from "./format.ts";
@@ -77,4 +78,15 @@ async function authenticate(chunks: readonly Uint8Array[], passphrase: string): 
   if (passphrase === "" || Buffer.concat(chunks, ENCRYPTED_BACKUP_HEADER.length).toString() !== ENCRYPTED_BACKUP_HEADER)
     throw new SwarmError("InvalidArgument", "it is not encrypted");
   return decodeBackup(decryptBackup(Readable.from(chunks), passphrase));
+}
+
+/** Returns undefined for a backup without images. */
+export async function openBackupImages(
+  repositories: Pick<Repositories, "fetchBlob" | "fetchState" | "list">,
+  request: StateRequest,
+  signal: AbortSignal,
+): Promise<BackupSource | undefined> {
+  const { id: backupId, imageCatalog: catalog } = await fetchClusterState(repositories, request, signal);
+  if (catalog === undefined) return undefined;
+  return { catalog, read: (digest) => repositories.fetchBlob(request.repository, { backupId, digest }, signal) };
 }

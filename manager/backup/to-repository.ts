@@ -6,20 +6,19 @@ import type { Random } from "../../proto/base/random.ts";
 import type { BackupDestination } from "../../proto/gen/backups.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
-import type { IncludedImages } from "../images/backup.ts";
+import { type BackupImagesDeps, type IncludedImages, withBackupImages } from "../images/backup.ts";
 import type { Store } from "../store/store.ts";
 import { encryptBackup } from "./encryption.ts";
 import { encodeBackup } from "./format.ts";
+import { openBackupImages } from "./from-repository.ts";
 
 export interface StateBackupDeps {
   readonly store: Pick<Store, "save" | "version" | "view">;
-  readonly repositories: Pick<Repositories, "storeState">;
+  readonly repositories: Pick<Repositories, "fetchBlob" | "fetchState" | "list" | "storeState">;
   /** This manager's node. */
   readonly nodeId: string;
   /** Absent on a manager without an image store. */
-  readonly withImages?:
-    | (<T>(use: (included: IncludedImages) => Promise<T>, signal: AbortSignal) => Promise<T>)
-    | undefined;
+  readonly images?: BackupImagesDeps | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -62,5 +61,13 @@ export async function backUpClusterState(
     const { id, sizeBytes } = await deps.repositories.storeState(repository, state, signal);
     return { snapshotId: id, sizeBytes, warnings };
   };
-  return deps.withImages?.(save, signal) ?? save({ warnings: [] });
+  if (deps.images === undefined) return save({ warnings: [] });
+  const ref =
+    store
+      .view()
+      .backupStates.byVolume("")
+      .find(({ destinationName }) => destinationName === name)?.snapshotId ?? "";
+  const previous =
+    ref === "" ? undefined : () => openBackupImages(deps.repositories, { repository, passphrase, ref }, signal);
+  return withBackupImages(deps.images, { use: save, previous }, signal);
 }

@@ -1,8 +1,9 @@
 // Collects, for a backup of the cluster's state, the images that services need and no registry is known to have.
 
+import { isSwarmError } from "../../proto/base/errors.ts";
 import { shortList } from "../../proto/base/short-list.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
-import type { BackupImage, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
+import type { BackupImage, BackupSource, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import { repositoryOfImage, tagOfImage } from "../../proto/model/image/reference.ts";
 import { imageDigestOf, imageWithDigest } from "../../proto/model/image/service-image.ts";
@@ -21,6 +22,12 @@ export interface IncludedImages {
   readonly warnings: readonly string[];
 }
 
+export interface ImagesRequest<T> {
+  readonly use: (included: IncludedImages) => Promise<T>;
+  /** Opens the destination's latest backup of the state. */
+  readonly previous?: (() => Promise<BackupSource | undefined>) | undefined;
+}
+
 /** Bounds the warnings, which are stored. */
 const NAMED_MAX = 50;
 const PROBLEMS_MAX = 8;
@@ -28,12 +35,23 @@ const PROBLEMS_MAX = 8;
 /** The state that `use` saves before it first waits is the one that the warnings describe. */
 export async function withBackupImages<T>(
   deps: BackupImagesDeps,
-  use: (included: IncludedImages) => Promise<T>,
+  { previous, use }: ImagesRequest<T>,
   signal: AbortSignal,
 ): Promise<T> {
   await awaitReports(deps, signal);
   const unfetched = new Map<string, string>();
-  for (const image of localImages(deps)) unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
+  for (const image of await lackedByLeader(deps, signal))
+    unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
+  // The last copy of an image that no node provides must not expire with the previous backup.
+  const only = [...unfetched].filter(([, why]) => why !== "").map(([digest]) => digest);
+  try {
+    const source = only.length === 0 ? undefined : await previous?.();
+    if (source !== undefined) await Array.fromAsync(deps.exporter.restore({ ...source, only }, signal));
+  } catch (error) {
+    signal.throwIfAborted();
+    // The warnings name the images that are still missing.
+    if (!isSwarmError(error)) throw error;
+  }
   const images = localImages(deps);
   if (images.length === 0) return use({ warnings: unpinnedWarnings(deps) });
   return deps.exporter.export(
@@ -44,8 +62,9 @@ export async function withBackupImages<T>(
   );
 }
 
-function localImages({ sources: { locations }, store }: TransferDeps): readonly BackupImage[] {
-  const view = store.view();
+function localImages(deps: TransferDeps): readonly BackupImage[] {
+  const { locations } = deps.sources;
+  const view = deps.store.view();
   const reported = locations.managerTags().map(({ tag }) => tag);
   const pinned = (need: ImageNeed): ImageNeed => {
     const name = tagOfImage(need.container.image);
@@ -54,7 +73,7 @@ function localImages({ sources: { locations }, store }: TransferDeps): readonly 
     return { ...need, container: { ...need.container, imageDigest } };
   };
   const needs = [...imageNeeds(view)].map(pinned).filter(({ container }) => locations.mayBeOnlyLocal(container));
-  const names = Map.groupBy(localNames(view, needs, reported), ({ digest }) => digest);
+  const names = Map.groupBy(localNames(deps, needs, reported), ({ digest }) => digest);
   const containers = new Map(needs.map(({ container }) => [imageDigestOf(container) ?? "", container]));
   return [...containers]
     .map(([digest, container]) => ({
@@ -65,6 +84,31 @@ function localImages({ sources: { locations }, store }: TransferDeps): readonly 
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
+/** A leader that has only run an image lacks its other platforms. */
+async function lackedByLeader(deps: BackupImagesDeps, signal: AbortSignal): Promise<readonly BackupImage[]> {
+  const images = localImages(deps);
+  const isHeld = ({ digest }: BackupImage): boolean =>
+    deps.sources.locations.readyNodesWith(digest, "whole").some(({ id }) => id === deps.nodeId);
+  const isMixed = images.length > 0 && architecturesOf(deps).size > 1;
+  const own = isMixed ? await deps.exporter.export(images, (exported) => Promise.resolve(exported), signal) : undefined;
+  return images.filter(
+    (image) => !isHeld(image) || (own !== undefined && missingInUse(deps, own, image.digest).length > 0),
+  );
+}
+
+function architecturesOf({ store }: TransferDeps): ReadonlySet<string> {
+  const nodes = store.view().nodes.all();
+  return new Set(
+    nodes.flatMap(({ description }) => description.platform?.architecture ?? []).map(normalizeArchitecture),
+  );
+}
+
+function missingInUse(deps: TransferDeps, { missingArchitectures }: ExportedImages, digest: string): readonly string[] {
+  return (
+    missingArchitectures.get(digest)?.filter((each) => architecturesOf(deps).has(normalizeArchitecture(each))) ?? []
+  );
+}
+
 /** Returns why it failed, or "". */
 async function fetchToLeader(
   deps: BackupImagesDeps,
@@ -73,8 +117,7 @@ async function fetchToLeader(
 ): Promise<string> {
   const node = deps.store.view().nodes.get(deps.nodeId);
   const holders = deps.sources.locations.readyNodesWith(digest, "whole");
-  if (node === undefined || holders.some(({ id }) => id === node.id)) return "";
-  if (holders.length === 0) return "no running node has all of it";
+  if (node === undefined || holders.length === 0) return "no running node has all of it";
   // A reference by digest does not move any tag on the node.
   const image = { digest, name: `${repositoryOfImage(name) ?? "unnamed"}@${digest}`, isReplica: true };
   return transferImage(deps, { image, node }, signal);
@@ -93,12 +136,6 @@ function warningsOf(
   },
 ): readonly string[] {
   const stored = images.filter(({ digest }) => !exported.failures.has(digest));
-  const inUse = new Set(
-    deps.store
-      .view()
-      .nodes.all()
-      .map(({ description }) => normalizeArchitecture(description.platform?.architecture ?? "")),
-  );
   const fix = "load it on the leader or push it to a registry, and back up again";
   const problems = localImages(deps).flatMap(({ digest, name }) => {
     const failure = exported.failures.get(digest);
@@ -106,8 +143,7 @@ function warningsOf(
       return [`image ${name} is NOT in the backup: ${unfetched.get(digest) || failure}; ${fix}`];
     if (!stored.some((image) => image.digest === digest))
       return [`image ${name} is NOT in the backup: it was deployed while the backup ran; back up again`];
-    const missing =
-      exported.missingArchitectures.get(digest)?.filter((each) => inUse.has(normalizeArchitecture(each))) ?? [];
+    const missing = missingInUse(deps, exported, digest);
     return missing.length === 0
       ? []
       : [`image ${name} is NOT in the backup for ${shortList(missing, PROBLEMS_MAX)}: ${fix}`];

@@ -8,6 +8,7 @@ import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import { ownsStack } from "../../proto/model/users/permissions.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { claimTag } from "../users/images/names.ts";
+import type { TransferDeps } from "./transfer.ts";
 
 export type LocalName = Pick<InventoryTag, "createdAtMs" | "digest" | "stacks" | "tag">;
 
@@ -16,7 +17,7 @@ export type LocalName = Pick<InventoryTag, "createdAtMs" | "digest" | "stacks" |
  * service runs, which after a rollback is not the one that was tagged last. `reported` are the managers' tags.
  */
 export function localNames(
-  view: ReadTx,
+  { sources, store }: Pick<TransferDeps, "sources" | "store">,
   needs: readonly ImageNeed[],
   reported: readonly InventoryTag[],
 ): readonly LocalName[] {
@@ -31,8 +32,10 @@ export function localNames(
     // The name is a registry's.
     if (exact === undefined && (need.container.localImage === undefined || known.some(({ isLocal }) => !isLocal)))
       return [];
+    // It may have been pushed since, and a local tag would then hide the registry's later releases.
+    if (known.length === 0 && tag.includes("/") && !sources.locations.isReportedAsLocal(digest)) return [];
     const stacks =
-      exact?.stacks ?? known[0]?.stacks.filter((stack) => stack === need.stack) ?? claimedFor(view, need, tag);
+      exact?.stacks ?? known[0]?.stacks.filter((stack) => stack === need.stack) ?? claimedFor(store.view(), need, tag);
     return stacks === undefined ? [] : [{ tag, digest, stacks, createdAtMs: createdAt(need) }];
   });
 }

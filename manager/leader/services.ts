@@ -39,9 +39,9 @@ import type { History } from "../history/types.ts";
 import { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
-import { withBackupImages } from "../images/backup.ts";
 import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
+import { ImageNamer } from "./image-namer.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
 import { managerMembers } from "../membership/member-info.ts";
@@ -85,6 +85,7 @@ export class LeaderServices {
   readonly #options: LeaderServicesOptions;
   readonly #leader: ReconcileLoop;
   readonly #transfers: TransferDeps;
+  readonly #imageNamer: ImageNamer;
   readonly #imageCopier: ImageCopier;
   readonly #repositoryActivity = new RepositoryActivity();
   readonly #autoscaler: Autoscaler;
@@ -117,6 +118,7 @@ export class LeaderServices {
       store,
       onChange: (nodeId) => {
         this.#imageCopier.wake();
+        this.#imageNamer.noteReport(nodeId);
         this.dispatcher.peerChanged(nodeId);
       },
     });
@@ -127,6 +129,7 @@ export class LeaderServices {
     });
     this.#transfers = { store, streams, clock, sources: this.imageSources };
     this.#imageCopier = new ImageCopier({ ...this.#transfers, random, logger: logger.child("images") });
+    this.#imageNamer = new ImageNamer({ ...this.#transfers, random, logger: logger.child("images") });
     this.#autoscaler = new Autoscaler({
       ...{ store, streams, clock, advisor, routers: this.dispatcher.routerReports },
       wakePasses: () => this.#leader.wake(),
@@ -196,6 +199,7 @@ export class LeaderServices {
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
+    group.spawn((stop) => this.#imageNamer.run(stop));
     const issuer = new CertificateIssuer({
       ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },
       ...outside(clock, this.#options.acmeHttp),
@@ -210,9 +214,7 @@ export class LeaderServices {
         random,
         repositories,
         nodeId: log.self.nodeId,
-        withImages:
-          exporter &&
-          ((use, signal) => withBackupImages({ ...this.#transfers, nodeId: log.self.nodeId, exporter }, use, signal)),
+        images: exporter && { ...this.#transfers, nodeId: log.self.nodeId, exporter },
       });
       group.spawn((stop) => backups.run(stop));
     }

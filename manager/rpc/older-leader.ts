@@ -2,6 +2,7 @@
 // know.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { BackupDestinationRequest } from "../../proto/gen/backup-control.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { SetRedisRequest } from "../../proto/gen/redis.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
@@ -11,6 +12,7 @@ import { REDIS_WORKER_URL, features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { TRAFFIC_CANARIES } from "../../proto/model/routes/features.ts";
 import { storedRouter, withKeptSettings } from "../../proto/model/service/kept-settings.ts";
+import { SFTP } from "../../proto/model/volume/features.ts";
 
 /** A unary call, or one message of a request stream. */
 interface Call {
@@ -29,6 +31,8 @@ const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
   updateCluster: "cluster",
   setBackupSchedule: "backupDestination",
   restoreVolume: "volumeRestore",
+  addBackupDestination: "backupDestination",
+  updateBackupDestination: "backupDestination",
   setRedis: "redisSetting",
 };
 
@@ -56,6 +60,7 @@ export function checkLeaderSupports(
     .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
     .concat(call.name === "setBackupSchedule" ? finder.in(kind, { schedules: [call.request] }) : [])
     .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
+    .concat((call.request as Partial<BackupDestinationRequest>).repository?.ssh === undefined ? [] : [SFTP])
     .concat(hasWorkerUrl ? [REDIS_WORKER_URL] : [])
     .concat(kind === "volumeRestore" ? finder.in(kind, call.request as object) : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");

@@ -252,6 +252,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: { byName: by(({ name }) => name) },
     secrets: {
       "repository.secretAccessKey": "never shown",
+      "repository.ssh.privateKey": "never shown",
       "repository.password": "never shown",
       passphrase: "never shown",
     },

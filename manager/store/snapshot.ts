@@ -40,7 +40,12 @@ function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] 
     return rows.backupDestination.all().map(({ repository, ...rest }) => ({
       ...rest,
       passphrase: "",
-      repository: repository && { ...repository, password: "", secretAccessKey: "" },
+      repository: repository && {
+        ...repository,
+        password: "",
+        secretAccessKey: "",
+        ssh: repository.ssh && { ...repository.ssh, privateKey: "" },
+      },
     }));
   // A restored cluster obtains new ones.
   if (kind === "certificate" || kind === "issuer") return [];

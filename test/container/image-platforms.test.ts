@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { load, openStore, refused } from "./support/image-archives.ts";
+import { ImageCluster, restore } from "./support/image-cluster.ts";
 import { hex, layerOf } from "./support/image-recipes.ts";
 
 const CONFIG = "application/vnd.oci.image.config.v1+json";
@@ -12,6 +13,7 @@ const LAYER = "application/vnd.oci.image.layer.v1.tar";
 interface Entry {
   readonly mediaType: string;
   readonly digest: string;
+  readonly size?: number | undefined;
   readonly platform?: object;
   readonly annotations?: object;
 }
@@ -19,6 +21,12 @@ interface Entry {
 /** Builds an OCI layout incrementally. */
 class Layout {
   readonly #blobs = new Map<string, Buffer>();
+  /** Archives may omit the sizes, but nodes need them to share an image. */
+  hasSizes = false;
+
+  #size(digest: string): number | undefined {
+    return this.hasSizes ? this.#blobs.get(digest.slice("sha256:".length))?.length : undefined;
+  }
 
   blob(content: object | Buffer): string {
     const bytes = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
@@ -33,11 +41,19 @@ class Layout {
     const config = this.blob({ os, architecture, config: {}, rootfs: { diff_ids: [`sha256:${hex(content)}`] } });
     const layer = this.blob(content);
     const digest = this.blob({
-      config: { mediaType: CONFIG, digest: config },
-      layers: [{ mediaType: LAYER, digest: layer }],
+      config: { mediaType: CONFIG, digest: config, size: this.#size(config) },
+      layers: [{ mediaType: LAYER, digest: layer, size: this.#size(layer) }],
     });
     const named = { os, architecture, ...(variant === undefined ? {} : { variant }) };
-    return { mediaType: "application/vnd.oci.image.manifest.v1+json", digest, platform: named, ...more, config, layer };
+    return {
+      mediaType: "application/vnd.oci.image.manifest.v1+json",
+      digest,
+      size: this.#size(digest),
+      platform: named,
+      ...more,
+      config,
+      layer,
+    };
   }
 
   index(entries: readonly Entry[], more: Partial<Entry> = {}): Entry {
@@ -124,4 +140,30 @@ test("loads the host's platform from an archive that docker saved on another hos
   const listed = partial.index([alone, { ...amd, digest: `sha256:${"0".repeat(64)}` }], named("web:1"));
   const entry = { Config: path(alone.config), RepoTags: ["web:1"], Layers: [path(alone.layer)] };
   assert.deepEqual(await loaded(partial.archive([listed], [entry])), ["linux/arm64 web:1"]);
+});
+
+test("a backup has every platform, although the leader ran only its own", async () => {
+  const layout = new Layout();
+  layout.hasSizes = true;
+  const [amd, arm] = [layout.image("linux/amd64"), layout.image("linux/arm64")];
+  const index = layout.index([amd, arm]);
+  const cluster = await ImageCluster.open("m1");
+  await cluster.add("m2", { architecture: "arm64" });
+  await load(cluster.on("m2"), layout.archive([index]));
+  await cluster.send("m1", { digest: index.digest, name: `web@${index.digest}`, isReplica: false });
+  await cluster.deploy({ image: "web:1", imageDigest: index.digest });
+  await cluster.setDown("m2", true);
+  assert.match((await cluster.backUp()).warnings.join(), /is NOT in the backup for arm64/);
+  await cluster.setDown("m2", false);
+  const backup = await cluster.backUp();
+  assert.doesNotMatch(backup.warnings.join(), /NOT/);
+  for (const [architecture, { config }] of [
+    ["arm64", arm],
+    ["riscv64", amd],
+  ] as const) {
+    const { store } = await openStore(undefined, { architecture });
+    assert.deepEqual(await restore(store, backup), [""]);
+    assert.equal((await store.find(index.digest))?.id, config);
+    for (const { digest } of [amd, arm]) await store.manifest(digest);
+  }
 });

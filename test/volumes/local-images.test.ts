@@ -1,16 +1,29 @@
-// Images that no registry has survive the loss of the manager that built them, and of every node.
+// Images that no registry has survive the loss of the manager that built them, and of every node. The backups go to
+// an SFTP server.
 
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { test } from "node:test";
-import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { after, test } from "node:test";
+import { labNodePaths, switchNamespace } from "../../deploy/lab/lab.ts";
 import { BIN_DIR, unmountAll } from "../../deploy/lab/process.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { serveSftp } from "./support/sftp.ts";
 
 const lab = await openTestLab({ name: "locimg", managers: 2, workers: 1 });
 const path = (name: string): string => `${lab.scratch}/${name}`;
-const PASSPHRASE = ["--passphrase-file", path("passphrase")];
+const sftp = await serveSftp({ dir: path("ssh"), host: "10.77.0.1", namespace: switchNamespace(lab.lab.name) });
+after(() => sftp.stop());
+const LOCATION = [
+  `${sftp.server}${path("disk")}`,
+  "--passphrase-file",
+  path("passphrase"),
+  "--ssh-key-file",
+  sftp.keyFile,
+  "--host-key",
+  sftp.hostKey,
+];
 const imageOf = async (service: string): Promise<string> =>
   (await lab.run("service", "inspect", "-f", "{{.Spec.TaskTemplate.ContainerSpec.Image}}", service)).trim();
 
@@ -35,7 +48,7 @@ async function deployAs(user: string, command: string): Promise<Ran> {
 test("a backup has the release that runs after a rollback, and an image that the leader lacked", async () => {
   for (const name of ["web", "disk"]) mkdirSync(path(name));
   writeFileSync(path("passphrase"), "correct horse\n");
-  await lab.run("volume", "destination", "add", "disk", path("disk"), ...PASSPHRASE);
+  await lab.run("volume", "destination", "add", "disk", ...LOCATION);
   assert.partialDeepStrictEqual(await deployAs("good", "/httpd"), { code: 0 });
   assert.match((await deployAs("bad", "false")).stderr, /roll/);
   await on("m2", ["build", "-t", "tool:1", "-"], "FROM tsswarm/demo:1\nRUN echo tool >/note\n");
@@ -46,6 +59,36 @@ test("a backup has the release that runs after a rollback, and an image that the
   const named: readonly string[] = /no images other than (.*), which/.exec(output)?.[1]?.split(", ") ?? [];
   for (const service of ["shop_web", "tool"]) assert.ok(named.includes(await imageOf(service)), output);
   await lab.run("save", "-o", path("images.tar"), ...named);
+});
+
+test("a worker backs up and restores a volume over SFTP, and the key is not recorded", async () => {
+  const run = (volume: string, script: string): Promise<string> =>
+    on("w1", ["run", "--rm", "-v", `${volume}:/v`, "tool:1", "sh", "-c", script]);
+  await run("data", "echo row >/v/rows");
+  await eventually(
+    async () => (await lab.tsswarm("m1", ["volume", "backup", "data"])).code === 0 || undefined,
+    () => "w1 has reported the volume, and backs it up",
+  );
+  await lab.run("volume", "restore", "data", "--as", "copy", "--node", "w1");
+  assert.equal(await run("copy", "cat /v/rows"), "row\n");
+  const recorded =
+    (await lab.run("audit", "--format", "json")) +
+    (await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json"));
+  assert.match(recorded, /backup_destination/);
+  assert.doesNotMatch(recorded, /PRIVATE KEY/);
+});
+
+test("a name passes to another manager, and is withdrawn when its own returns", async () => {
+  const untilNamed = (isNamed: boolean): Promise<true> =>
+    eventually(
+      async () => ((await lab.run("image", "ls", "-q", "tool:1")) !== "") === isNamed || undefined,
+      () => `m1 ${isNamed ? "has" : "lacks"} tool:1`,
+    );
+  await untilNamed(false);
+  await lab.run("node", "demote", "m2");
+  await untilNamed(true);
+  await lab.run("node", "promote", "m2");
+  await untilNamed(false);
 });
 
 test("a new manager loads the images, a new worker runs them, and the deployer builds again", async () => {
@@ -59,7 +102,7 @@ test("a new manager loads the images, a new worker runs them, and the deployer b
     }
     await lab.start(name);
   }
-  const restored = await lab.run("system", "restore", "--apply", "--from", path("disk"), ...PASSPHRASE);
+  const restored = await lab.run("system", "restore", "--apply", "--from", ...LOCATION);
   assert.ok(restored.includes(`Loaded image ${running}`), restored);
   await lab.run("node", "rm", "--force", "w1");
   await on("w1", /swarm join --token .*/.exec(await lab.run("swarm", "join-token", "worker"))?.[0].split(" ") ?? []);

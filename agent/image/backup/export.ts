@@ -80,8 +80,6 @@ async function linkBlobs(
   const digests = entry.content.map(({ digest }) => digest).filter((digest) => !linked.has(digest));
   const unpin = content.pin(digests);
   try {
-    // A blob's path changes when it is synced.
-    await storage.settle(signal);
     for (const digest of digests) {
       if ((await sha256Of(content.read(digest, { from: 0 }, signal))) !== digest)
         throw new SwarmError("Internal", "the leader's copy is damaged, and must be removed with 'tsswarm rmi'");

@@ -2,6 +2,7 @@
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { LoadedBackupImage } from "../../../proto/gen/local.ts";
+import type { BackupSource } from "../../../proto/model/image/backup.ts";
 import { type ChosenImage, type Document, chooseImage } from "../choose-image.ts";
 import { DOCUMENT_BYTES_MAX, invalidImage, sha256 } from "../image-config.ts";
 import { isDocument, parseManifest } from "../manifest.ts";
@@ -10,12 +11,6 @@ import { localOrigin } from "../transfer/local-origin.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
 import type { Puller } from "../transfer/pull.ts";
 import { type CatalogEntry, completeRoots } from "./export.ts";
-
-export interface BackupSource {
-  /** From the authenticated state. */
-  readonly catalog: string;
-  readonly read: (digest: string) => AsyncIterable<Uint8Array>;
-}
 
 const CATALOG_BYTES_MAX = 64 * 2 ** 20;
 
@@ -30,11 +25,12 @@ export async function* restoreImages(
   const catalog = await readVerified(source, source.catalog, CATALOG_BYTES_MAX);
   for (const entry of JSON.parse(catalog.toString()) as readonly CatalogEntry[]) {
     const { digest, name, tags } = entry;
+    if (source.only?.includes(digest) === false) continue;
     let error = "";
     try {
       if (completeRoots(storage, digest).length === 0) await load(puller, { source, entry }, signal);
       await storage.change((images) => {
-        const free = tags.filter(({ tag }) => findImage(images, tag) === undefined);
+        const free = tags.filter(({ tag }) => source.only === undefined && findImage(images, tag) === undefined);
         const tagStacks = Object.fromEntries(free.map(({ stacks, tag }) => [tag, stacks]));
         return withTags(images, requireImage(images, digest).image, Object.keys(tagStacks), { tagStacks });
       });

@@ -19,5 +19,9 @@ export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {
     os: isIndex ? "" : document.os.slice(0, PLATFORM_LENGTH_MAX),
     architecture: isIndex ? "" : document.architecture.slice(0, PLATFORM_LENGTH_MAX),
   };
-  return ownedTagsOf(image).map((owned) => ({ ...common, ...owned }));
+  return ownedTagsOf(image).map((owned) => ({
+    ...common,
+    ...owned,
+    ...(owned.isLocal && image.inheritedTags?.includes(owned.tag) === true && { isInherited: true }),
+  }));
 }

@@ -8,6 +8,7 @@ import type { ImageOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { PullProgress } from "../transfer/pull-progress.ts";
 import type { FoundImage, PullRequest } from "../store/api.ts";
+import type { InheritedName } from "../store/inherited.ts";
 import type { ImagePeers } from "./peers.ts";
 
 export interface ReceiveOptions {
@@ -15,6 +16,8 @@ export interface ReceiveOptions {
     find(ref: string): Promise<FoundImage | undefined>;
     pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress>;
     tag(ref: string, target: string): Promise<void>;
+    inherit(name: InheritedName): Promise<void>;
+    digests(): readonly string[];
   };
   readonly peers: Pick<ImagePeers, "begin" | "origins">;
   readonly clock: Clock;
@@ -28,16 +31,18 @@ const STEP_MS = 250;
  */
 export async function* receiveImage(
   options: ReceiveOptions,
-  { digest, isReplica, name }: ImageOpen,
+  { digest, inheritance, isReplica, name }: ImageOpen,
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const { store } = options;
   const reference = parseImageReference(name);
   const before = await store.find(digest);
-  if (before === undefined || before.isForeign === true || isReplica)
+  const onlyNames = inheritance !== undefined && (inheritance.isWithdrawn || store.digests().includes(digest));
+  if (!onlyNames && (before === undefined || before.isForeign === true || isReplica))
     yield* fetch(options, { reference: { ...reference, digest }, isReplica }, signal);
   const found = await store.find(digest);
-  if (reference.digest === undefined) await store.tag(found?.id ?? digest, name);
+  if (inheritance !== undefined) await store.inherit({ ...inheritance, name, ref: found?.id ?? digest });
+  else if (reference.digest === undefined) await store.tag(found?.id ?? digest, name);
   yield { frame: { $case: "exit", value: { code: 0 } } };
 }
 

@@ -37,6 +37,8 @@ export interface ImageMetadata {
   readonly pulledTags: readonly string[];
   /** May list tags that the image no longer has. */
   readonly tagStacks?: TagStacks | undefined;
+  /** See inherited.ts. It may also list tags that the image no longer has. */
+  readonly inheritedTags?: readonly string[] | undefined;
   readonly cameAtMs: number;
   /** When a container last used the image. */
   readonly lastUsedAtMs: number;
@@ -85,8 +87,8 @@ export class MetadataFile {
 
   /** Serializes the metadata as a file to be written. */
   file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
-    const entries = [...images].map(({ id, roots, pulledTags, tagStacks, cameAtMs, lastUsedAtMs }) => {
-      return [id, { roots, pulledTags, tagStacks, cameAtMs, lastUsedAtMs }] as const;
+    const entries = [...images].map(({ id, roots, pulledTags, tagStacks, inheritedTags, cameAtMs, lastUsedAtMs }) => {
+      return [id, { roots, pulledTags, tagStacks, inheritedTags, cameAtMs, lastUsedAtMs }] as const;
     });
     const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
     return { path: this.path, temporary: `${this.path}.new`, bytes };

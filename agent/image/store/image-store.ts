@@ -17,11 +17,11 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
 import { Image, type ImageProgress, type LoadedBackupImage } from "../../../proto/gen/local.ts";
-import type { BackupImage, ExportedImages } from "../../../proto/model/image/backup.ts";
+import type { BackupImage, BackupSource, ExportedImages } from "../../../proto/model/image/backup.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
 import { exportImages } from "../backup/export.ts";
-import { type BackupSource, restoreImages } from "../backup/restore.ts";
+import { restoreImages } from "../backup/restore.ts";
 import { BuildStore } from "./build-store.ts";
 import { isCrossBuilt } from "../cross-built.ts";
 import { historyOf } from "../history.ts";
@@ -34,6 +34,7 @@ import { type TagStacks, digestOf, inventoryOf } from "./image-metadata.ts";
 import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
 import { ImageStorage, type ImageStorageOptions } from "./image-storage.ts";
+import { type InheritedName, withInheritance } from "./inherited.ts";
 import { ImageIngester, type ImportOptions } from "./ingest.ts";
 import {
   findImage,
@@ -371,6 +372,10 @@ export class ImageStore implements ImageStoreApi {
   async tag(ref: string, target: string, tagStacks?: TagStacks): Promise<void> {
     const tag = parseNewTag(target);
     await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], { tagStacks }));
+  }
+
+  inherit(name: InheritedName): Promise<void> {
+    return this.#storage.change((images) => withInheritance(images, name));
   }
 
   /**

@@ -90,7 +90,7 @@ export function withTags(
   {
     from = "here",
     tagStacks,
-  }: { readonly from?: "registry" | "here"; readonly tagStacks?: TagStacks | undefined } = {},
+  }: { readonly from?: "registry" | "here" | "inherited"; readonly tagStacks?: TagStacks | undefined } = {},
 ): Images {
   const next = new Map<string, StoredImage>();
   const others = (list: readonly string[]): readonly string[] => list.filter((tag) => !tags.includes(tag));
@@ -108,6 +108,7 @@ export function withTags(
     tags: [...new Set([...(own?.tags ?? []), ...tags])].sort(),
     pulledTags: [...others(own?.pulledTags ?? []), ...(from === "registry" ? tags : [])],
     tagStacks: { ...Object.fromEntries(kept), ...tagStacks },
+    inheritedTags: [...others(own?.inheritedTags ?? []), ...(from === "inherited" ? tags : [])],
     cameAtMs: Math.max(image.cameAtMs, own?.cameAtMs ?? 0),
     lastUsedAtMs: Math.max(image.lastUsedAtMs, own?.lastUsedAtMs ?? 0),
   });
@@ -148,6 +149,7 @@ function mergedRoots(roots: readonly ImageRoot[]): readonly ImageRoot[] {
     const known = merged.get(key);
     merged.set(key, {
       ...(known ?? root),
+      beside: [...new Map([...(known?.beside ?? []), ...root.beside].map((blob) => [blob.digest, blob])).values()],
       repositories: [...new Set([...(known?.repositories ?? []), ...root.repositories])],
       isInRegistry: root.isInRegistry || known?.isInRegistry === true,
     });

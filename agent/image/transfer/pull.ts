@@ -4,16 +4,18 @@ import { childSignal } from "../../../proto/base/abort.ts";
 import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { familiarReference, type ImageReference } from "../../../proto/model/image/reference.ts";
-import { chooseImage, noMatchingImage } from "../choose-image.ts";
+import { type Documents, chooseImage, noMatchingImage } from "../choose-image.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
 import type { ImageStorage } from "../store/image-storage.ts";
 import { invalidImage, DOCUMENT_BYTES_MAX, sha256 } from "../image-config.ts";
 import type { IngestRequest, ImageIngester } from "../store/ingest.ts";
-import { parseManifest } from "../manifest.ts";
+import { parseManifest, referencedDescriptors } from "../manifest.ts";
 import { parsePlatform, type TargetPlatform } from "../platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { PullRequest } from "../store/api.ts";
 import { bytesOf } from "./fetch-image.ts";
+
+const PLATFORMS_MAX = 32;
 
 export interface Puller {
   readonly storage: ImageStorage;
@@ -59,7 +61,27 @@ async function pull(
     repositories: [`${reference.domain}/${reference.path}`],
   };
   await intake.arrive(arrival, signal);
+  if (request.isReplica === true) await addOtherPlatforms({ intake, get }, arrival, signal);
   feed.report({ status: `Digest: ${root.digest}` });
+}
+
+/** A replica stands in for the original, so it also takes each other platform that the origins have in full. */
+async function addOtherPlatforms(
+  { get, intake }: Pick<Documents, "get"> & Pick<Puller, "intake">,
+  arrival: IngestRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  const [root, own] = arrival.chosen.documents;
+  const index = root && parseManifest({ mediaType: root.descriptor.mediaType, bytes: root.bytes });
+  if (index?.kind !== "index") return;
+  for (const { descriptor } of index.entries.slice(0, PLATFORMS_MAX)) {
+    const found = descriptor.digest === own?.descriptor.digest ? undefined : await get(descriptor);
+    if (found === undefined) continue;
+    const beside = [descriptor, ...referencedDescriptors(found, () => 0)];
+    await intake.arrive({ ...arrival, beside, feed: new ProgressFeed() }, signal).catch((error: unknown) => {
+      if (!isSwarmError(error, "NotFound")) throw error;
+    });
+  }
 }
 
 function nameOf(reference: ImageReference): string {

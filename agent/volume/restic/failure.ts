@@ -42,7 +42,7 @@ const RULES: readonly Rule[] = [
     text: "the bucket does not exist; create it, or correct the URL",
   },
   {
-    pattern: /unable to open config file: .*(?:key does not exist|no such file)|repository does not exist/,
+    pattern: /unable to open config file: .*(?:(?:key|file) does not exist|no such file)|repository does not exist/,
     code: "NotFound",
     cause: "no repository",
     text: "there is no repository; check the URL, and that a directory is mounted on this node",
@@ -71,6 +71,27 @@ const RULES: readonly Rule[] = [
     pattern: /Access Denied|Access Key Id|request signature|security token|Forbidden/i,
     code: "FailedPrecondition",
     text: "the server denied access; check the access key, its secret, its permissions and the region",
+    quotes: true,
+  },
+  {
+    pattern: /"ssh": executable file not found/,
+    code: "FailedPrecondition",
+    text: "ssh is not installed on this node; run 'apt install openssh-client'",
+  },
+  {
+    pattern: /Host key verification failed|REMOTE HOST IDENTIFICATION HAS CHANGED/,
+    code: "FailedPrecondition",
+    text: "the server's host key is not the pinned one; if it was changed on purpose, give the new one with --host-key",
+  },
+  {
+    pattern: /Permission denied \(/,
+    code: "FailedPrecondition",
+    text: "the server rejected the SSH key; check the user, and add the public key to its authorized_keys",
+  },
+  {
+    pattern: /ssh: (?:connect to host|Could not resolve|subsystem request failed)|banner exchange|kex_exchange/,
+    code: "Unavailable",
+    text: "the SFTP server cannot be reached; check the host, the port and the network",
     quotes: true,
   },
   {

@@ -3,7 +3,9 @@
 
 import type { ConfinedMount, ConfinedProgram } from "../../../native/index.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
+import { isSftp, sftpSettingsOf } from "../../../proto/model/volume/sftp.ts";
 import { repositoryError } from "./failure.ts";
+import { SSH_HOST, SSH_OPTION, sshFiles } from "./ssh.ts";
 import type { RunDirs } from "./workspace.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -18,28 +20,35 @@ export interface Invocation {
   readonly mounts?: readonly ConfinedMount[];
 }
 
-export const CA_FILE = "ca.pem";
+const CA_FILE = "ca.pem";
 const PROXY_VARIABLES = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"].flatMap((name) => [name, name.toLowerCase()]);
 const S3_URL = /^s3:(?:https?:\/\/)?[^\s/@?#]+\/[^\s/]/;
 
 /** Rejects restic's other backends, which run programs or look for credentials of their own. */
 export function checkRepository(repository: BackupRepository): void {
   const { accessKeyId, password, secretAccessKey, url } = repository;
+  if (isSftp(repository)) sftpSettingsOf(repository);
   const fail = (text: string): never => {
     throw repositoryError({ url: url.replace(/\/\/[^/]*@/, "//") }, { code: "InvalidArgument", text });
   };
   if ([url, accessKeyId, secretAccessKey, password, repository.region].some((text) => text.includes("\0")))
     fail("its settings must not contain NUL characters");
-  if (!isDirectory(repository) && !S3_URL.test(url))
-    fail("expected s3:https://HOST/BUCKET[/PREFIX] or the absolute path of a directory");
+  const isS3 = !isDirectory(repository) && !isSftp(repository);
+  if (isS3 && !S3_URL.test(url))
+    fail("expected s3:https://HOST/BUCKET[/PREFIX], sftp://USER@HOST/PATH or the absolute path of a directory");
   // Without them, restic would query the metadata service of a cloud.
-  if (!isDirectory(repository) && (accessKeyId === "" || secretAccessKey === ""))
-    fail("S3 needs an access key ID and a secret access key");
+  if (isS3 && (accessKeyId === "" || secretAccessKey === "")) fail("S3 needs an access key ID and a secret access key");
   if (password === "") fail("its key is missing; set the passphrase with 'tsswarm volume destination update'");
 }
 
 export function isDirectory({ url }: BackupRepository): boolean {
   return url.startsWith("/");
+}
+
+/** The files that the program expects in its scratch directory, by name. */
+export function scratchFiles(repository: BackupRepository): Readonly<Record<string, string>> {
+  if (isSftp(repository)) return sshFiles(sftpSettingsOf(repository));
+  return repository.caPem === "" ? {} : { [CA_FILE]: repository.caPem };
 }
 
 export function resticProgram(
@@ -48,9 +57,10 @@ export function resticProgram(
   host: RunDirs & { readonly environment: Environment },
 ): Omit<ConfinedProgram, "path"> {
   const isLocal = isDirectory(repository);
+  const remote = isSftp(repository) ? `sftp:${SSH_HOST}:${sftpSettingsOf(repository).path}` : repository.url;
   const env = {
     ...Object.fromEntries(PROXY_VARIABLES.map((name) => [name, host.environment[name] ?? ""])),
-    RESTIC_REPOSITORY: isLocal ? "/repository" : repository.url,
+    RESTIC_REPOSITORY: isLocal ? "/repository" : remote,
     RESTIC_PASSWORD: repository.password,
     RESTIC_CACHE_DIR: access === "extract" ? "/scratch/cache" : "/cache",
     RESTIC_PROGRESS_FPS: "1",
@@ -64,7 +74,7 @@ export function resticProgram(
     USER: "root",
   };
   return {
-    args: [...(access === "write" ? [] : ["--no-lock"]), ...args],
+    args: [...(isSftp(repository) ? [SSH_OPTION] : []), ...(access === "write" ? [] : ["--no-lock"]), ...args],
     env: Object.fromEntries(Object.entries(env).filter(([, value]) => value !== "")),
     network: !isLocal,
     // A user waits for the other calls, and their time limit must hold on a busy node.

@@ -11,7 +11,7 @@ import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import { REHEARSAL_WRITES_NOTHING } from "../../../proto/model/recovery.ts";
 import { hasCause, repositoryError, resticFailure, stoppedFailure } from "./failure.ts";
-import { CA_FILE, type Environment, type Invocation, checkRepository, resticProgram } from "./program.ts";
+import { type Environment, type Invocation, checkRepository, resticProgram, scratchFiles } from "./program.ts";
 import { type Limits, supervise } from "./supervise.ts";
 import { type RunDirs, Workspace } from "./workspace.ts";
 
@@ -117,7 +117,8 @@ export class Restic {
       await writeFile(join(dirs.scratch, name), content, { mode: 0o600 });
       mounts.push({ source: join(dirs.scratch, name), target: `/${name}` });
     }
-    if (repository.caPem !== "") await writeFile(join(dirs.scratch, CA_FILE), repository.caPem);
+    for (const [name, content] of Object.entries(scratchFiles(repository)))
+      await writeFile(join(dirs.scratch, name), content, { mode: 0o600 });
     // restic considers a lock stale if it has restic's own host name and a PID that restic cannot see, which in a PID
     // namespace is any. With a host name that is never reused, only a lock's age counts.
     const hostname = `tsswarm-${Buffer.from(random.bytes(8)).toString("hex")}`;

@@ -18,7 +18,9 @@ export interface SourceOptions extends LocationOptions {
 
 /** Settings without a flag come from the variables that restic reads. Throws InvalidArgument. */
 export async function readSource(context: Context, options: SourceOptions): Promise<RepositoryRequest> {
-  const variable = (name: string): string | undefined => context.env[name] || undefined;
+  const isS3 = options.from?.startsWith("s3://") === true;
+  const variable = (name: string): string | undefined =>
+    isS3 || !name.startsWith("AWS_") ? context.env[name] || undefined : undefined;
   if (options.backup === "") throw invalid("--backup needs the ID of a backup");
   const region = options.region ?? variable("AWS_DEFAULT_REGION") ?? variable("AWS_REGION");
   const given = await readRepository(context, options.from, { ...options, ...(region !== undefined && { region }) });

@@ -40,7 +40,10 @@ export function addRestore(command: Command, context: Context): void {
     .option("--passphrase-file <file>", "Read the passphrase of an encrypted backup from a file")
     .option("--apply", "Remove tasks that differ from the backup (without a file, apply an earlier restore)")
     .option("--status", "List tasks that differ from the restored backup")
-    .option("--from <location>", "Read the backup from a repository: s3://BUCKET/PREFIX or an absolute path")
+    .option(
+      "--from <location>",
+      "Read the backup from a repository: s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or an absolute path",
+    )
     .option("--backup <string>", "With --from, the ID of the backup (default: the newest)")
     .option("--list", "With --from, only list the backups in the repository");
   addLocationFlags(command).action(async (file: string | undefined, options: Options) => {
@@ -64,9 +67,13 @@ function check(file: string | undefined, options: Options): void {
       throw invalid("--list only lists backups: use it without --apply and --backup");
     return;
   }
-  const { accessKeyId, backup, caFile, endpoint, region, secretAccessKeyFile } = options;
-  if ([accessKeyId, backup, caFile, endpoint, list, region, secretAccessKeyFile].some((each) => each !== undefined))
-    throw invalid("--list, --backup and the flags for S3 need --from");
+  const { accessKeyId, backup, caFile, endpoint, hostKey, region, secretAccessKeyFile, sshKeyFile } = options;
+  if (
+    [accessKeyId, backup, caFile, endpoint, hostKey, list, region, secretAccessKeyFile, sshKeyFile].some(
+      (each) => each !== undefined,
+    )
+  )
+    throw invalid("--list, --backup and the flags for S3 and SFTP need --from");
   if (status === true && (file !== undefined || apply === true))
     throw invalid("--status only lists differences: use it without a file and without --apply");
   if (file === "-" && passphraseFile === "-")

@@ -35,17 +35,11 @@ export function recoveryHandlers(
     },
     async *loadBackupImages(request, { signal }) {
       const repository = repositoryOf(request);
-      const { fetchClusterState } = await import("../../../manager/index.ts");
+      const { openBackupImages } = await import("../../../manager/index.ts");
       const wanted = { repository, passphrase: request.passphrase, ref: request.backupRef };
-      const { id: backupId, imageCatalog: catalog } = await fetchClusterState(repositories, wanted, signal).catch(
-        wrongPassphrase(repository),
-      );
-      if (catalog === undefined) return;
+      const source = await openBackupImages(repositories, wanted, signal).catch(wrongPassphrase(repository));
       try {
-        yield* images.restore(
-          { catalog, read: (digest) => repositories.fetchBlob(repository, { backupId, digest }, signal) },
-          signal,
-        );
+        if (source !== undefined) yield* images.restore(source, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;

@@ -46,7 +46,7 @@ Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${installedKib}
 Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 5.2), init-system-helpers (>= 1.54), util-linux
-Recommends: btrfs-progs, iproute2, kmod, nftables, restic, rsync
+Recommends: btrfs-progs, iproute2, kmod, nftables, openssh-client, restic, rsync
 Suggests: wireguard-go
 Section: admin
 Priority: optional

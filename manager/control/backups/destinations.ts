@@ -8,20 +8,21 @@ import {
   type ListBackupDestinationsResponse,
   ListedBackupDestination,
 } from "../../../proto/gen/backup-control.ts";
-import { BackupRepository } from "../../../proto/gen/backup-specs.ts";
+import { BackupRepository, type SshKeys } from "../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../proto/gen/backups.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { checkErrorOf } from "../../../proto/model/volume/damage.ts";
-import { BACKUPS } from "../../../proto/model/volume/features.ts";
+import { BACKUPS, SFTP } from "../../../proto/model/volume/features.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
+import { isSftp } from "../../../proto/model/volume/sftp.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { whyLocked } from "../../volumes/backups/jobs.ts";
+import { whyLocked, whyTooOld } from "../../volumes/backups/jobs.ts";
 import { isRestoring } from "../../volumes/backups/restores.ts";
 import { isRunning } from "../../volumes/backups/runs.ts";
 import { redactFor } from "../redact.ts";
@@ -47,10 +48,10 @@ export async function addDestination(
       throw new SwarmError("ResourceExhausted", `the cluster already has ${DESTINATIONS_MAX} backup destinations`);
     checkUnshared(view, { name, repository: requested });
   };
-  // Fail before a repository is created. The error of `require` names the managers to upgrade.
+  // Fail before a repository is created.
   checkNoRehearsal(deps.store.view());
   checkNew(deps.store.view());
-  if (!deps.store.supports(BACKUPS)) await deps.store.update((tx) => tx.require(BACKUPS));
+  await requireSupport(deps, requested);
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);
   const destination = withMeta({
     ...BackupDestination.create({ id: newId(deps.random), name, passphrase }),
@@ -74,6 +75,7 @@ export async function updateDestination(
   const passphrase = request.passphrase === "" ? before.passphrase : request.passphrase;
   const requested = withRequested(before.repository ?? BackupRepository.create(), request);
   checkDestination({ name, passphrase, repository: requested });
+  await requireSupport(deps, requested);
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);
   const destination = await deps.store.update((tx) => {
     const current = findDestination(tx, name);
@@ -123,12 +125,21 @@ export async function removeDestination(
   }
 }
 
-/** The credentials and the CA of a bucket do not apply to a directory. */
+/** Stored settings are kept only if they apply to the kind of location. */
 function withRequested(stored: BackupRepository, request: BackupDestinationRequest): BackupRepository {
   const requested = request.repository ?? BackupRepository.create();
-  const keys = ["url", "accessKeyId", "secretAccessKey", "region", "caPem"] as const;
-  const isReplaced = (key: (typeof keys)[number]): boolean => requested[key] !== "" || requested.url.startsWith("/");
-  return { ...stored, ...Object.fromEntries(keys.filter(isReplaced).map((key) => [key, requested[key]])) };
+  const url = requested.url || stored.url;
+  const keys = ["accessKeyId", "secretAccessKey", "region", "caPem"] as const;
+  const replaced = keys.filter((key) => requested[key] !== "" || !url.startsWith("s3:"));
+  const sshKey = (key: keyof SshKeys): string => requested.ssh?.[key] || (stored.ssh?.[key] ?? "");
+  const ssh = isSftp({ url }) ? { privateKey: sshKey("privateKey"), hostKey: sshKey("hostKey") } : requested.ssh;
+  return { ...stored, url, ssh, ...Object.fromEntries(replaced.map((key) => [key, requested[key]])) };
+}
+
+/** Fails before the repository is changed. The error of `require` names the managers to upgrade. */
+async function requireSupport({ store }: BackupDeps, repository: BackupRepository): Promise<void> {
+  const feature = isSftp(repository) ? SFTP : BACKUPS;
+  if (!store.supports(feature)) await store.update((tx) => tx.require(feature));
 }
 
 function checkUnshared(view: ReadTx, { name, repository }: Pick<BackupDestination, "name" | "repository">): void {
@@ -176,6 +187,10 @@ function responseOf(
     ...(url.startsWith("/") && view.nodes.count() > 1
       ? [`every manager, and every node that backs up or restores a volume, must mount the same storage at ${url}`]
       : []),
+    ...view.nodes
+      .all()
+      .flatMap((node) => whyTooOld(node, destination) ?? [])
+      .slice(0, NAMES_MAX),
   ];
   return { destination: redactFor(context, "backupDestination", destination), warnings };
 }

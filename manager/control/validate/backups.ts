@@ -3,6 +3,7 @@
 import { cleanPath } from "../../../proto/base/path.ts";
 import type { BackupRepository, BackupSchedule, PreCommand } from "../../../proto/gen/backup-specs.ts";
 import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
+import { isSftp, sftpSettingsOf } from "../../../proto/model/volume/sftp.ts";
 import { type Field, checkList, checkNumber, checkText, fieldError, invalidField } from "./fields.ts";
 import { checkServiceTests } from "./restore-tests.ts";
 
@@ -64,13 +65,19 @@ export function checkDestination(destination: {
     );
   if (caPem.length > PEM_MAX || caPem.includes("PRIVATE KEY"))
     throw fieldError("caPem", `the CA file must contain only certificates, and at most ${PEM_MAX / 1_024} KiB`);
-  if (url.startsWith("/")) {
+  if (isSftp(repository)) {
+    sftpSettingsOf(repository);
+    if (`${accessKeyId}${secretAccessKey}${region}${caPem}` !== "")
+      throw fieldError("location", "an SFTP location takes no access key, region or CA");
+  } else if (repository.ssh !== undefined)
+    throw fieldError("location", "--ssh-key-file and --host-key need a location of the form sftp://USER@HOST/PATH");
+  else if (url.startsWith("/")) {
     if (url === "/" || cleanPath(url) !== url)
       throw fieldError("location", 'the directory must not be "/" or contain ".."');
     if (`${accessKeyId}${secretAccessKey}${region}${caPem}` !== "")
       throw fieldError("location", "a directory takes no access key, region or CA");
   } else if (!BUCKET_URL.test(url))
-    throw fieldError("location", "the location must be s3://BUCKET/PREFIX or an absolute path");
+    throw fieldError("location", "the location must be s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or an absolute path");
   else if (accessKeyId === "" || secretAccessKey === "")
     throw fieldError("accessKeyId", "a bucket needs credentials: use --access-key-id and --secret-access-key-file");
 }

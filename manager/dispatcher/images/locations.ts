@@ -69,6 +69,15 @@ export class ImageLocations {
       .filter((found) => found.tag !== undefined);
   }
 
+  /** Whether the node that built or loaded the image has reported it to this leader. */
+  isReportedAsLocal(digest: string): boolean {
+    return this.#options.inventories.provenance(digest)?.isLocal === true;
+  }
+
+  tagsOn(nodeId: string): readonly InventoryTag[] {
+    return this.#options.inventories.tags(nodeId);
+  }
+
   managerTags(): readonly { readonly hostname: string; readonly tag: InventoryTag }[] {
     const { inventories, store } = this.#options;
     return [...store.view().nodes.all()]

@@ -1,5 +1,6 @@
 // What the leader needs from its node's image store to include images in a backup of the cluster's state.
 
+import type { LoadedBackupImage } from "../../gen/local.ts";
 import type { OwnedTag } from "../users/images.ts";
 
 export interface BackupImage {
@@ -20,7 +21,17 @@ export interface ExportedImages {
   readonly missingArchitectures: ReadonlyMap<string, readonly string[]>;
 }
 
+/** The images of one backup. */
+export interface BackupSource {
+  /** From the authenticated state. */
+  readonly catalog: string;
+  readonly read: (digest: string) => AsyncIterable<Uint8Array>;
+  /** Loads only the images with these digests, and no tags. */
+  readonly only?: readonly string[];
+}
+
 export interface ImageExporter {
+  restore(source: BackupSource, signal: AbortSignal): AsyncIterable<LoadedBackupImage>;
   /** The directory exists until `use` settles. */
   export<T>(
     images: readonly BackupImage[],

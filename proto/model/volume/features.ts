@@ -108,6 +108,13 @@ export const RESTORE_TESTS: Feature = {
   otherwise: "refuse",
 };
 
+export const SFTP: Feature = {
+  level: 4,
+  what: "an SFTP destination",
+  fields: ["BackupDestination.repository.ssh?"],
+  otherwise: "refuse",
+};
+
 const PLUGINS: Feature = {
   level: 3,
   what: "a volume plugin",
@@ -129,6 +136,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_SUPPORT,
   PLUGINS,
   RESTORE_TESTS,
+  SFTP,
   VOLUME_JOBS,
   GUARDED_RESTORES,
   RESTORE_OPTIONS,

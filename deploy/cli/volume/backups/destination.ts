@@ -26,9 +26,9 @@ export function addDestinationCommands(command: Command, context: Context): void
   const call = { signal: context.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
 
   addLocationFlags(command.command("add"))
-    .description("Add a bucket or directory for backups, and create or open its repository")
+    .description("Add a bucket, SFTP server or directory for backups, and create or open its repository")
     .argument("<name>")
-    .argument("<location>", "s3://BUCKET/PREFIX, or the absolute path of a directory")
+    .argument("<location>", "s3://BUCKET/PREFIX, sftp://USER@HOST[:PORT]/PATH, or the absolute path of a directory")
     .requiredOption("--passphrase-file <file>", PASSPHRASE_HELP)
     .action(async (name: string, location: string, options: LocationOptions) => {
       const request = await requestOf(context, { name, location }, options);

@@ -1,9 +1,12 @@
 // The flags that say where a repository is and what opens it. Secrets are read only from files or standard input.
 
 import type { Command } from "commander";
-import { invalid } from "../../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
+import { SFTP } from "../../../../proto/model/volume/features.ts";
+import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
 import { readContent } from "../../secrets/content.ts";
 
@@ -13,6 +16,8 @@ export interface LocationOptions {
   readonly caFile?: string;
   readonly accessKeyId?: string;
   readonly secretAccessKeyFile?: string;
+  readonly sshKeyFile?: string;
+  readonly hostKey?: string;
   readonly passphraseFile?: string;
 }
 
@@ -25,25 +30,45 @@ export function addLocationFlags(command: Command): Command {
     .option("--region <string>", "Region of the bucket")
     .option("--ca-file <file>", "Also trust the CA certificates in this file")
     .option("--access-key-id <string>", "S3 access key ID")
-    .option("--secret-access-key-file <file>", "Read the S3 secret access key from this file, or - for STDIN");
+    .option("--secret-access-key-file <file>", "Read the S3 secret access key from this file, or - for STDIN")
+    .option("--ssh-key-file <file>", "Read the SFTP user's private key from this file, or - for STDIN")
+    .option("--host-key <string>", 'Public key of the SFTP server ("ssh-ed25519 AAAA...")');
 }
 
-/** `location` is "s3://BUCKET/PREFIX" or an absolute path. What is not given stays empty. Throws InvalidArgument. */
+/** What is not given stays empty. Throws InvalidArgument. */
 export async function readRepository(
   context: Context,
   location: string | undefined,
   options: LocationOptions,
 ): Promise<BackupRepository> {
-  const { accessKeyId = "", caFile, passphraseFile, region = "", secretAccessKeyFile } = options;
-  if ([caFile, passphraseFile, secretAccessKeyFile].filter((path) => path === "-").length > 1)
+  const { accessKeyId = "", caFile, hostKey, passphraseFile, region = "", secretAccessKeyFile, sshKeyFile } = options;
+  if ([caFile, passphraseFile, secretAccessKeyFile, sshKeyFile].filter((path) => path === "-").length > 1)
     throw invalid("only one file can be read from STDIN");
   const read = async (path: string | undefined, what: string): Promise<string> =>
     path === undefined ? "" : (await readContent(context, path, { what, bytesMax: FILE_BYTES_MAX })).toString().trim();
+  const hasSsh = sshKeyFile !== undefined || hostKey !== undefined;
+  if (hasSsh && location !== undefined && !isSftp({ url: location }))
+    throw invalid("--ssh-key-file and --host-key need a location of the form sftp://USER@HOST/PATH");
+  const ssh = { privateKey: await read(sshKeyFile, "SSH key"), hostKey: hostKey ?? "" };
+  // An update would keep the stored key, and report success.
+  if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
+    throw invalid("--ssh-key-file and --host-key must not be empty");
+  if (hasSsh) await requireSftp(context);
   return BackupRepository.create({
     ...{ url: urlOf(location, options), accessKeyId, region },
     secretAccessKey: await read(secretAccessKeyFile, "secret access key"),
     caPem: await read(caFile, "CA file"),
+    ssh: hasSsh ? ssh : undefined,
   });
+}
+
+/** An older daemon would drop the keys. */
+async function requireSftp(context: Context): Promise<void> {
+  const { version } = await (await context.local()).version({}, { signal: context.signal });
+  if (levelOfVersion(version) < SFTP.level)
+    throw preconditionError(
+      `${SFTP.what} needs tsswarm ${firstReleaseOfLevel(SFTP.level)} or later, but this daemon runs ${version}: upgrade it`,
+    );
 }
 
 /** Errors do not repeat the text, which may hold credentials. */
@@ -52,7 +77,10 @@ function urlOf(location: string | undefined, { endpoint, region }: LocationOptio
     if (endpoint !== undefined) throw invalid("--endpoint needs a location of the form s3://BUCKET/PREFIX");
     if (location === undefined) return "";
     if (location.startsWith("/")) return cleanPath(location);
-    throw invalid("invalid location: it must be s3://BUCKET/PREFIX or an absolute path");
+    // restic marks an absolute path with a second slash.
+    const [, server, path] = /^(sftp:\/\/[^/]*)(\/.*)$/.exec(location) ?? [];
+    if (path !== undefined) return `${server}/${path.startsWith("/./") ? "." : ""}${cleanPath(path)}`;
+    throw invalid("invalid location: it must be s3://BUCKET/PREFIX, sftp://USER@HOST/PATH or an absolute path");
   }
   const server = endpoint ?? `s3.${region === undefined ? "" : `${region}.`}amazonaws.com`;
   const url = URL.parse(server.includes("://") ? server : `https://${server}`);

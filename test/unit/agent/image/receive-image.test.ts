@@ -41,6 +41,8 @@ function node(
         yield ImageProgress.create({ layer: "two", status: "Extracting", totalBytes: 200 });
         yield ImageProgress.create({ status: "Digest: ..." });
       },
+      digests: () => [],
+      inherit: () => assert.fail("nothing is inherited"),
       tag: (ref, name) => {
         done.push(`tag ${name}`);
         assert.equal(ref, found.id, "of all that the digest stands for, this machine's");

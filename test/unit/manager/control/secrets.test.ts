@@ -48,7 +48,7 @@ function secretive(kind: Kind): { readonly id: string } {
     id: kind,
     ...(kind === "cluster" && { autolock: {}, rootCa: { rotation: {} } }),
     ...(kind === "certificate" && { order: {} }),
-    ...(kind === "backupDestination" && { repository: {} }),
+    ...(kind === "backupDestination" && { repository: { ssh: {} } }),
     ...(kind === "issuer" && { kind: Issuer_Kind.INTERNAL }),
   };
   const whole = KINDS[kind].normalize(KINDS[kind].message.create(base) as never);

@@ -1,0 +1,57 @@
+// Passes the names of local images on to other managers, as manager/images/inheritance.ts plans it.
+
+import { Backoff } from "../../proto/base/backoff.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
+import { NameInheritance } from "../images/inheritance.ts";
+import { transferImage } from "../images/transfer.ts";
+import type { ImageCopierOptions } from "./image-copier.ts";
+
+const COLLECT_MS = 500;
+const RETRY = { firstMs: 2_000, maxMs: 60_000 };
+
+export class ImageNamer {
+  readonly #options: ImageCopierOptions;
+  readonly #names: NameInheritance;
+  readonly #changed = new Notifier();
+
+  constructor(options: ImageCopierOptions) {
+    this.#options = options;
+    this.#names = new NameInheritance(options);
+  }
+
+  noteReport(nodeId: string): void {
+    this.#names.noteReport(nodeId);
+    this.#wake();
+  }
+
+  /** Runs until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger, random, store } = this.#options;
+    const backoff = new Backoff({ ...RETRY, random });
+    const unsubscribe = store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => kind === "node")) this.#wake();
+    });
+    try {
+      for (;;) {
+        await this.#changed.wait(signal);
+        await clock.sleep(COLLECT_MS, signal);
+        const handovers = this.#names.plan();
+        for (const handover of handovers) {
+          const error = await transferImage(this.#options, handover, signal);
+          const fields = { image: handover.image.name, node: nodeName(handover.node) };
+          if (error === "") logger.info("updated an image name that a manager inherited", fields);
+          else logger.warn("failed to pass an image name to another manager; retrying", { ...fields, error });
+        }
+        if (handovers.length === 0) backoff.reset();
+        else await clock.sleep(backoff.nextMs(), signal).then(() => this.#wake());
+      }
+    } finally {
+      unsubscribe();
+    }
+  }
+
+  #wake(): void {
+    if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
+  }
+}

@@ -1,0 +1,91 @@
+// Which images a backup of the cluster's state includes, and how they are loaded again.
+
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { test } from "node:test";
+import { digestHex } from "../../agent/image/image-config.ts";
+import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
+import { imageWithDigest } from "../../proto/model/image/service-image.ts";
+import { assertClean, load, openStore, refused, signal } from "./support/image-archives.ts";
+import { ImageCluster, restore } from "./support/image-cluster.ts";
+import { dockerArchive, hex, upper, webOne } from "./support/image-recipes.ts";
+
+test("it has the running release, the rollback target and mounted images, but none that a registry has", async () => {
+  const cluster = await ImageCluster.open("m1", "m2");
+  const good = await cluster.build("m1", { image: "shop-web:latest", stacks: ["shop"] });
+  const crashed = await cluster.build("m1", { image: "shop-web:latest", stacks: ["shop"] });
+  const assets = await cluster.build("m2", { image: "assets:1", stacks: ["*"] });
+  const pushed = await cluster.build("m1", { image: "registry.example/api:1" });
+  await cluster.on("m1").pushed(pushed.image, parseImageReference(pushed.image), pushed.imageDigest);
+  await cluster.build("m1", { image: "unused:1" });
+  await cluster.deploy(good, crashed);
+  const mount = Mount.create({ type: Mount_Type.IMAGE, source: assets.image, image: { digest: assets.imageDigest } });
+  await cluster.deploy({ ...pushed, mounts: [mount] });
+  const backup = await cluster.backUp();
+  const names = [assets, good, crashed].map(imageWithDigest).sort().join(", ");
+  assert.deepEqual(backup.warnings, [
+    `the backup has no images other than ${names}, which no registry is known to have`,
+  ]);
+
+  const { store } = await openStore();
+  assert.deepEqual(await restore(store, backup), ["", "", ""]);
+  assert.deepEqual(new Set(store.digests()), new Set([assets, good, crashed].map(({ imageDigest }) => imageDigest)));
+  assert.partialDeepStrictEqual(store.inventoryTags(), [
+    { tag: "assets:1", digest: assets.imageDigest, stacks: ["*"], isLocal: true },
+    { tag: "shop-web:latest", digest: good.imageDigest, stacks: ["shop"], isLocal: true },
+  ]);
+
+  await store.tag("assets:1", "shop-web");
+  await restore(store, {
+    ...backup,
+    read: (digest) => (digest === backup.catalog ? backup.read(digest) : assert.fail("it is loaded")),
+  });
+  assert.equal((await store.find("shop-web"))?.digest, assets.imageDigest, "a repeated load moves no tag");
+});
+
+test("an image that no node provides is taken from the previous backup, or else reported", async () => {
+  const cluster = await ImageCluster.open("m1", "m2", "w1");
+  const app = await cluster.build("m2", { image: "app:1" });
+  await cluster.deploy(app);
+  const first = await cluster.backUp();
+  await cluster.on("m1").remove(app.imageDigest, { force: true }, signal);
+  await cluster.setDown("m2", true);
+  cluster.newLeader();
+  assert.match((await cluster.backUp()).warnings.join(), /^image app:1@\S+ is NOT in the backup: no running node/);
+  assert.deepEqual((await cluster.backUp(first)).warnings, first.warnings);
+  await cluster.deploy({ image: (await cluster.build("w1", { image: "edge:1" })).image });
+  assert.match((await cluster.backUp()).warnings.join(), /only workers have named are NOT in the backup \(edge:1\)/);
+});
+
+test("a changed layer fails only its image, and a changed catalog is rejected", async () => {
+  const cluster = await ImageCluster.open("m1");
+  for (const image of ["a:1", "b:1"]) await cluster.deploy(await cluster.build("m1", { image }));
+  const backup = await cluster.backUp();
+  const edit = (digest: string, text: RegExp, to: string): void => {
+    const path = `${backup.dir}/${digestHex(digest)}`;
+    writeFileSync(path, readFileSync(path, "latin1").replace(text, to), "latin1");
+  };
+  edit((await cluster.on("m1").inspect("a:1")).layers[0] ?? "", /build/, "other");
+  const { store } = await openStore();
+  assert.match((await restore(store, backup)).join("|"), /does not match its digest \(from the backup\)\|$/);
+  assert.deepEqual(
+    (await store.list()).map(({ tags }) => tags),
+    [["b:1"]],
+  );
+  edit(backup.catalog, /"stacks":\[\]/, '"stacks":["*"]');
+  await refused(restore(store, backup), /does not match its digest/);
+});
+
+test("a damaged copy is not backed up", async () => {
+  const { dir, store } = await openStore();
+  await load(store, dockerArchive([webOne]));
+  const { digest } = await store.inspect("web:1");
+  const images = [{ digest, name: "web:1", tags: [] }];
+  // The files are hard links to the store's own.
+  await store.export(images, (links) => writeFile(`${links.dir}/${hex(upper)}`, Buffer.alloc(upper.length)), signal);
+  const { failures } = await store.export(images, (done) => Promise.resolve(done), signal);
+  assert.match(failures.get(digest) ?? "", /damaged/);
+  assertClean(dir);
+});
