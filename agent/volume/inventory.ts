@@ -47,7 +47,7 @@ export class VolumeInventory {
         present: record !== undefined,
         hasData: record !== undefined && this.#filled.has(record),
         shared: record !== undefined && isExternal(record),
-        ...(record === undefined ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
+        ...(record === undefined || isExternal(record) ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
         ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
       };

@@ -1,8 +1,8 @@
 // The origin of a copy says where and when its data began, empty or from a backup. It follows the data through moves and
 // failovers, and names the series of its backups.
 
-import { hash } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
@@ -61,7 +61,7 @@ export function isMadeFrom(origin: string, backup: { readonly node: string; read
 }
 
 export function shortHash(text: string): string {
-  return hash("sha256", text).slice(0, 8);
+  return sha256Hex(Buffer.from(text)).slice(0, 8);
 }
 
 function originText(kind: "new" | "restored", { hostname, nodeId }: NormalizedVolumeCopy, atMs: UnixMs): string {

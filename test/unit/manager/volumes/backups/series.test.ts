@@ -27,9 +27,9 @@ import {
 const HOURLY = schedule("@hourly", { daily: 7 });
 
 function alertsOf(cluster: BackupCluster, volume = "data"): readonly string[] {
+  const id = cluster.view.backupStates.byVolume(volume)[0]?.id ?? "";
   return CHECKS.filter(
-    ({ event, find }) =>
-      event.startsWith("backup-") && find(cluster.view, cluster.state(volume).id, cluster.nowMs) !== "well",
+    ({ event, find }) => event.startsWith("backup-") && find(cluster.view, id, cluster.nowMs) !== "well",
   ).map(({ event }) => event);
 }
 
