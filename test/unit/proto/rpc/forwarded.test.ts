@@ -82,7 +82,7 @@ async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
-    leave: () => Promise.resolve({}),
+    leave: () => Promise.resolve({ warnings: [] }),
   };
   const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
   server.add(DispatcherService, handlers, ACCESS);

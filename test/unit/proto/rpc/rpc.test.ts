@@ -61,7 +61,7 @@ async function withServer(
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
-    leave: () => Promise.resolve({}),
+    leave: () => Promise.resolve({ warnings: [] }),
     ...overrides,
   };
   server.add(DispatcherService, handlers, access);
