@@ -238,6 +238,8 @@ export class LocalVolumes {
     this.#users.leave(containerId);
     await Promise.all([...new Set(user.volumes)].map((name) => this.#unmountIfUnused({ name, containerId }, signal)));
     await this.#users.put({ ...user, hasEnded: true });
+    // The leader must learn of the files before it places a task that needs them.
+    if (user.volumes.length > 0) this.changed.raise();
   }
 
   /**

@@ -21,7 +21,7 @@ export async function dropEarlierHold(draft: Store): Promise<void> {
 
 /**
  * A host that restores a backup in which it was a node gets a new node id, but may still have its volumes, so it
- * inherits that node's homes. If the volumes are gone, it rejects the tasks that need them, like any home.
+ * inherits that node's copies. If the volumes are gone, it rejects the tasks that need them, like any home.
  */
 export async function inheritHomes(
   draft: Store,
@@ -34,10 +34,12 @@ export async function inheritHomes(
     .filter(
       (node) => node.id !== nodeId && node.description.hostname === hostname && hadAddress(node, self.advertiseAddr),
     );
-  for (const home of former.flatMap(({ id }) => volumes.byNode(id)).filter(isHome))
+  // Homes come last, so that they prevail if the host was several nodes.
+  const copies = former.flatMap(({ id }) => volumes.byNode(id)).sort((a, b) => Number(isHome(a)) - Number(isHome(b)));
+  for (const copy of copies)
     await draft.update((tx) => {
-      tx.volumes.remove(home.id);
-      putCopies(tx, [{ ...home, id: copyId({ name: home.name, nodeId }), nodeId }]);
+      tx.volumes.remove(copy.id);
+      putCopies(tx, [{ ...copy, id: copyId({ name: copy.name, nodeId }), nodeId }]);
     });
 }
 

@@ -17,7 +17,7 @@ import { copyOn, isHome } from "../volumes/copies.ts";
 import { isOutdated } from "../volumes/epochs/blocked.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
 import { isSurplus } from "../volumes/replicas/surplus.ts";
-import { storeReports, withAbsent } from "../volumes/reports.ts";
+import { endReport, storeReports, withAbsent } from "../volumes/reports.ts";
 
 const NAME_LENGTH_MAX = 255;
 
@@ -36,6 +36,7 @@ export async function reportVolumes(
       const nodeId = sessionNode();
       const left = storeReports(tx, nodeId, due ?? withAbsent(tx, nodeId, request));
       outdated = request.volumes.filter((report) => isReplaced(tx, nodeId, report)).map(({ name }) => name);
+      if (left === undefined || (left.length === 0 && request.complete?.through === "")) endReport(tx, nodeId);
       return left;
     });
   } while (rest !== undefined && rest.length > 0);

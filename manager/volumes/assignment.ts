@@ -14,6 +14,7 @@ import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isAdmitted } from "./admission.ts";
 import { copyOn, withHome } from "./copies.ts";
+import { conflictText } from "./epochs/conflicts.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
 import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
 import { type VolumeUse, usesOf } from "./uses.ts";
@@ -59,7 +60,7 @@ function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner 
   if (here.missing) return `volume ${name} is missing on ${host}; the task uses a new, empty volume`;
   const requirement = requirementsOf(tx, service, task).find((each) => each.name === name);
   const isRight = requirement?.copies.some(({ id }) => id === here.id) === true;
-  if (isRight && !requirement.isAmbiguous) return undefined;
+  if (isRight && !requirement.isAmbiguous) return conflictText(tx, here);
   const others = requirement?.copies ?? (isOwner ? tx.volumes.byName(name).filter(({ stale }) => !stale) : []);
   const left = others.filter(({ hasData, id, shared }) => id !== here.id && (hasData || shared));
   if (left.length === 0)

@@ -57,7 +57,7 @@ export function withHome(
   const { needs } = abandoned[0] ?? copy;
   return [
     ...left.map((other) => (abandoned.includes(other) ? { ...other, homeOf: [], stale: other.hasData } : other)),
-    { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false, needs },
+    { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false, inConflict: false, needs },
   ];
 }
 

@@ -14,6 +14,7 @@ import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { awaitedRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
+import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
@@ -59,6 +60,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
   const restoring = awaitedRestore(tx, task);
   if (restoring !== undefined) return nowhere(restoring);
+  const unreported = usesOf(service, task).length === 0 ? undefined : awaitedReports(tx);
+  if (unreported !== undefined) return nowhere(unreported);
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
   const reason = blockedRequirement(tx, requirementsOf(tx, service, task));

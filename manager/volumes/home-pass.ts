@@ -10,7 +10,7 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -18,7 +18,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
 import { isOutdated } from "./epochs/blocked.ts";
 import { storedHomeOf } from "./requirements.ts";
-import { hasStarted, usesOf } from "./uses.ts";
+import { hasStarted, usesOf, writtenBy } from "./uses.ts";
 
 /** Poll interval for the upgrade of the last manager, for which the store has no event. */
 export const UPGRADE_CHECK_MS = 5_000;
@@ -80,7 +80,9 @@ export class HomePass implements Pass {
       for (const name of names) this.#dirtyCopies.add(copyId({ name, nodeId: task.nodeId }));
     const node = tx.nodes.get(task.nodeId);
     if (node === undefined) return 1;
-    const copies = names.flatMap((name) => changesOf(tx, { service, task, node }, name));
+    const copies = isJob(service.spec)
+      ? filledByJob(tx, task, node)
+      : names.flatMap((name) => changesOf(tx, { service, task, node }, name));
     const { volumes } = task;
     const isDecided = volumes?.movesHome === true && (hasTakenOver(tx, task) || isTerminal(task.status.state));
     if (!tx.fits(limit, isDecided ? [...copies, task] : copies)) return "full";
@@ -110,6 +112,15 @@ function changesOf(
       : home === undefined && !copy.stale && isWanted && hasTakenOver(tx, task);
   if (!becomesHome || isOutdated(tx, copy)) return [];
   return withHome(tx, { ...copy, hasData: true }, [service.spec.name]);
+}
+
+/** The service that a job prepares a volume for may be scheduled before the node reports the files. */
+function filledByJob(tx: ReadTx, task: NormalizedTask, node: NormalizedNode): readonly NormalizedVolumeCopy[] {
+  const endedAtMs = isTerminal(task.status.state) ? task.endedAtMs : Infinity;
+  return writtenBy(task)
+    .map((name) => copyOn(tx, node, name))
+    .filter(({ hasData, meta, reported, shared }) => reported && !hasData && !shared && meta.updatedAtMs <= endedAtMs)
+    .map((copy) => ({ ...copy, hasData: true }));
 }
 
 /** Whether the task has started and the task that it replaces will not continue instead. */

@@ -9,9 +9,10 @@ import { VOLUME_STACK_LABEL } from "../../proto/model/volume/features.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
+import { withConflict } from "./epochs/conflicts.ts";
 import { withReportedOrigin } from "./origin.ts";
 
-/** Leaves room in a transaction for the cluster object. */
+/** Leaves room in a transaction for the cluster and the node. */
 const CHANGES_MAX = 190;
 /** The limit per node: its volumes, plus as many missing ones. */
 const RECORDS_MAX = 2 * VOLUMES_MAX;
@@ -52,6 +53,12 @@ export function storeReports(
   return [];
 }
 
+/** Call this once the last page of a complete report is stored. */
+export function endReport(tx: WriteTx, nodeId: string): void {
+  const node = tx.nodes.get(nodeId);
+  if (node?.volumesUnreported === true) tx.nodes.update({ ...node, volumesUnreported: false });
+}
+
 /** Returns false if the transaction is full. The copy's own record is written last, so the report can be retried. */
 function storeReport(
   tx: WriteTx,
@@ -68,7 +75,7 @@ function storeReport(
   }
   const stack = tx.allows(VOLUME_STACK_LABEL) ? report.stack?.slice(0, STACK_LENGTH_MAX) : undefined;
   const after = report.present
-    ? present(report.removed ? blank(copy) : copy, { ...report, stack })
+    ? withConflict(tx, node, present(report.removed ? blank(copy) : copy, { ...report, stack }))
     : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
@@ -83,7 +90,7 @@ function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
   // The staged copy of a pending activation does not depend on the volume that it replaces.
   if (awaitsStagedCopy(copy)) return { ...copy, disk: undefined };
   const epochs = { disk: undefined, activation: undefined, retirement: undefined };
-  return { ...copy, ...epochs, homeOf: [], hasData: false, stale: false, missing: false };
+  return { ...copy, ...epochs, homeOf: [], needs: [], hasData: false, stale: false, missing: false, inConflict: false };
 }
 
 function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
@@ -124,7 +131,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 }
 
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
-  const flags = ["hasData", "missing", "reported", "shared", "stack", "stale", "origin", "createdAtMs"] as const;
+  const flags = ["hasData", "inConflict", "missing", "reported", "shared", "stack", "stale", "origin", "createdAtMs"] as const;
   const epochs = ["disk", "activation", "retirement"] as const;
   if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);

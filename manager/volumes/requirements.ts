@@ -2,18 +2,22 @@
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
+import { rivalsOf } from "./epochs/conflicts.ts";
 import { resumingNodeOf } from "./moves/holds.ts";
+import { rejoinedCopyOf } from "./rejoined.ts";
+import { hasReplicas } from "./replicas/desired.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
   readonly name: string;
   /** Never empty. Any of them is acceptable unless the requirement is ambiguous. */
   readonly copies: readonly NormalizedVolumeCopy[];
-  /** Several copies have data and none is a home, so an operator must choose. */
+  /** Several copies have data and any may be the newest, so an operator must choose. */
   readonly isAmbiguous: boolean;
 }
 
@@ -21,7 +25,8 @@ export interface Requirement {
 export function requirementsOf(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   return usesOf(service, task).flatMap((use) => {
     const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : undefined;
-    return own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
+    const found = own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
+    return found.map((requirement) => (prefersWaiting(tx, service) ? withRivals(tx, requirement) : requirement));
   });
 }
 
@@ -60,15 +65,30 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   if (binding.length > 0 && !isApart) return [amongHomes(tx, use, binding)];
   if (!use.isOwner) {
     const followed = all.filter(({ nodeId }) => nodeId === resumingNodeOf(tx, service, use.name));
-    return followed.length === 0 ? [] : [anyOf(use, followed)];
+    if (followed.length > 0) return [anyOf(use, followed)];
+    if (!prefersWaiting(tx, service)) return [];
   }
   const shared = allowed.filter((copy) => copy.shared);
-  if (shared.length > 0) return [anyOf(use, shared)];
-  const found = allowed.filter(({ hasData, stale }) => hasData && !stale);
+  if (shared.length > 0) return use.isOwner ? [anyOf(use, shared)] : [];
+  const filled = all.filter((copy) => copy.hasData && !copy.stale && !copy.shared && !rejoinedCopyOf(tx, copy));
+  // Whoever wrote the data, a task that cannot reach it waits rather than starting empty.
+  const found = prefersWaiting(tx, service) ? filled : filled.filter((copy) => allowed.includes(copy));
   const usable = found.filter((copy) => whyBlocked(tx, copy) === undefined);
-  if (usable.length > 0) return [{ name: use.name, copies: usable, isAmbiguous: usable.length > 1 }];
-  // Blocked copies show that the data exists, so the task waits rather than starting empty.
-  return found.length === 0 ? [] : [anyOf(use, found)];
+  const reachable = usable.filter((copy) => allowed.includes(copy));
+  if (reachable.length > 0) return [{ ...anyOf(use, reachable), isAmbiguous: use.isOwner && reachable.length > 1 }];
+  return found.length === 0 ? [] : [anyOf(use, usable.length > 0 ? usable : found)];
+}
+
+/** The service's own policy. A move can also make it wait for a while. */
+export function prefersWaiting(tx: ReadTx, service: NormalizedService): boolean {
+  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" || hasReplicas(tx, service);
+}
+
+function withRivals(tx: ReadTx, requirement: Requirement): Requirement {
+  const { copies } = requirement;
+  const rivals = copies.filter(isHome).flatMap((home) => rivalsOf(tx, home));
+  if (rivals.length === 0) return requirement;
+  return { ...requirement, copies: [...new Set([...copies, ...rivals])], isAmbiguous: true };
 }
 
 /** Prefers homes that are in use. Among several unused ones, there is no way to tell which has the newest data. */

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { failoverVolume } from "../../manager/control/volumes/failover/failover.ts";
 import { useVolume } from "../../manager/control/volumes/use.ts";
 import { WITHDRAWN } from "../../manager/volumes/epochs/withdraw.ts";
-import { storeReports, withAbsent } from "../../manager/volumes/reports.ts";
+import { endReport, storeReports, withAbsent } from "../../manager/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
@@ -116,6 +116,7 @@ export class EpochCluster extends VolumeCluster {
       }));
     const complete = { after: "", through: "" };
     this.commit((tx) => storeReports(tx, nodeId, withAbsent(tx, nodeId, { volumes, complete })));
+    this.commit((tx) => endReport(tx, nodeId));
   }
 
   #works(nodeId: string): boolean {

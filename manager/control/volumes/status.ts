@@ -8,6 +8,7 @@ import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
 import { isOutdated } from "../../volumes/epochs/blocked.ts";
+import { rejoinedCopyOf } from "../../volumes/rejoined.ts";
 
 export const STATUSES = [
   "home",
@@ -42,9 +43,12 @@ export function statusOf(
   if (isMoving) return "moving";
   const state = diskStateOf(copy);
   if (state === VolumeDisk_State.REPLICA) return "replica";
+  if (copy.inConflict) return "diverged";
   if (state === VolumeDisk_State.RETIRED) return copy.disk?.diverged === true ? "diverged" : "stale";
   if (isOutdated(view, copy)) return "stale";
   if (state === VolumeDisk_State.SEALED) return "locked";
   if (isHome(copy)) return "home";
-  return copy.stale || (copy.hasData && homed.has(copy.name)) ? "stale" : "local";
+  const isRejoined = (): boolean =>
+    view.volumes.byName(copy.name).some((home) => isHome(home) && rejoinedCopyOf(view, home) === copy);
+  return copy.stale || (copy.hasData && homed.has(copy.name) && !isRejoined()) ? "stale" : "local";
 }

@@ -16,6 +16,7 @@ import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
 import { activateCopy } from "../../volumes/epochs/activate.ts";
 import { relativesOf, whyBlocked } from "../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
+import { conflictsOf } from "../../volumes/epochs/conflicts.ts";
 import { nodeArgument } from "../../volumes/remedies/options.ts";
 import { adviceFor } from "../../volumes/remedies/remedies.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
@@ -40,6 +41,8 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
     activateCopy(tx, copy, { services, now: tx.atMs, ...(awaitsActivation(copy) ? copy.activation : {}) });
   // A home without data would be released as unused.
   else putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
+  for (const other of conflictsOf(tx, name))
+    tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isReplica(other) });
   const warnings = [
     ...(isOutdated ? [`volume ${name} on node ${hostname} lacks any changes that were made on another node`] : []),
     ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),

@@ -7,6 +7,7 @@ import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
+import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { operationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
 
@@ -28,7 +29,7 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
       : `${where} was locked by a move that may have finished`;
   if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy)) return `${where} was replaced by a newer copy`;
   const twin = relativesOf(tx, copy).find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
-  if (twin === undefined) return undefined;
+  if (twin === undefined || rejoinedCopyOf(tx, copy) !== undefined) return undefined;
   return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}`;
 }
 
@@ -44,7 +45,8 @@ export function relativesOf(tx: ReadTx, copy: NormalizedVolumeCopy): readonly No
 }
 
 function isTwin(tx: ReadTx, other: NormalizedVolumeCopy): boolean {
-  return diskStateOf(other) === VolumeDisk_State.ACTIVE && !other.missing && tx.nodes.get(other.nodeId) !== undefined;
+  const isGone = other.missing || hasLeft(tx, other) || rejoinedCopyOf(tx, other) !== undefined;
+  return diskStateOf(other) === VolumeDisk_State.ACTIVE && !isGone;
 }
 
 function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {

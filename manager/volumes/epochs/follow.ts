@@ -1,5 +1,5 @@
 // Handles an active copy with an epoch that this state never assigned, as after a restore of the cluster's state: the
-// homes of older copies move to it.
+// homes of older copies move to it. So does a home whose host has joined again with the same epoch.
 
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -10,8 +10,10 @@ import { diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epo
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome, withHome } from "../copies.ts";
+import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { whyBlocked } from "./blocked.ts";
 import { operationOn } from "./busy.ts";
+import { joinedAfter } from "./conflicts.ts";
 
 const { DOWN } = NodeStatus_State;
 
@@ -26,7 +28,7 @@ export function followHighestEpoch(tx: ReadTx, name: string): readonly Normalize
     if (losers.length === 0 && !(isHome(winner) && isUnexpected(winner))) continue;
     const services = losers.flatMap(({ homeOf }) => homeOf);
     return withHome(tx, { ...asExpected(winner), hasData: true }, services).map((copy) =>
-      copy.id === winner.id ? copy : { ...copy, activation: undefined },
+      copy.id === winner.id ? copy : overtaken(tx, { home: copy, winner }),
     );
   }
   return [];
@@ -43,6 +45,19 @@ export function withKnownEpochs(view: ReadTx): readonly NormalizedVolumeCopy[] {
     .map(asExpected);
 }
 
+/** A home that tasks could use until now may have new writes. It is retired as diverged, which preserves them. */
+function overtaken(
+  tx: ReadTx,
+  { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>,
+): NormalizedVolumeCopy {
+  const left = { ...home, activation: undefined };
+  const isKnown = !hasLeft(tx, home) && tx.nodes.get(home.nodeId)?.volumesUnreported === false;
+  const wasUsable = isKnown && home.hasData && !home.missing && diskStateOf(home) === VolumeDisk_State.ACTIVE;
+  if (!wasUsable || !winner.inConflict) return left;
+  const retirement = { lineage: lineageOf(left) || lineageOf(winner), epoch: epochOf(winner), diverged: true };
+  return { ...left, retirement, inConflict: true };
+}
+
 function asExpected(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
   return { ...copy, activation: { lineage: lineageOf(copy), epoch: epochOf(copy), stagedId: "", overwrite: false } };
 }
@@ -55,19 +70,18 @@ function isUnexpected({ activation, disk }: NormalizedVolumeCopy): boolean {
   return (disk?.epoch ?? 0) > (activation?.epoch ?? 0);
 }
 
-/**
- * A home outside the winner's lineage may be an unrelated volume, so it yields only on other evidence, and is never
- * retired for it.
- */
+/** A home outside the winner's lineage may be an unrelated volume, so it yields only on other evidence. */
 function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>): boolean {
-  if (epochOf(home) >= epochOf(winner)) return false;
+  if (epochOf(home) >= epochOf(winner)) return hasLeft(tx, home) && rejoinedCopyOf(tx, home) === winner;
   if (lineageOf(home) === lineageOf(winner)) return true;
   if (isHome(winner) || !isUnexpected(winner)) return false;
   if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";
   const node = tx.nodes.get(winner.nodeId);
   const isLost = home.missing || (tx.nodes.get(home.nodeId)?.status.state ?? DOWN) === DOWN;
   const isOutlived = isLost && home.meta.updatedAtMs < (epochOf(winner) + 1) * 1_000;
-  if (node === undefined || (restoreHoldOf(tx) === undefined && !isOutlived)) return false;
+  if (node === undefined) return false;
+  const isOwnDecision = winner.inConflict && !joinedAfter(node, epochOf(winner));
+  if (restoreHoldOf(tx) === undefined && !isOutlived && !isOwnDecision) return false;
   return home.homeOf
     .flatMap((name) => liveServiceNamed(tx, name) ?? [])
     .every(({ spec }) => meetsPlacement(node, spec.task.placement));

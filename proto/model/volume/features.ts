@@ -40,6 +40,14 @@ const RESTORE_OPTIONS: Feature = {
   otherwise: "refuse",
 };
 
+/** An older leader drops them, and goes by epochs alone. */
+const VOLUME_CONFLICTS: Feature = {
+  level: 4,
+  what: "comparing volumes with a restored state",
+  fields: ["Node.volumesUnreported", "Volume.inConflict"],
+  otherwise: "store",
+};
+
 export const BACKUPS: Feature = {
   level: 3,
   what: "a backup destination or schedule",
@@ -142,6 +150,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   RESTORE_OPTIONS,
   VOLUME_PLACEMENT,
   VOLUME_STACK_LABEL,
+  VOLUME_CONFLICTS,
   BACKUPS,
   CHECK_RESULTS,
   CHECK_SCHEDULE,

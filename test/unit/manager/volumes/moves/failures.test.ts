@@ -52,7 +52,7 @@ const FAILURES: Readonly<Record<string, readonly [(cluster: MoveCluster) => void
   "a cancellation": [(c) => c.cancel("data"), /cancelled/],
   "a new constraint": [
     (c) => c.updateService("db", () => specOf("db", [DATA], { constraints: ["node.id!=b"] })),
-    /constraints/,
+    /constraint node\.id!=b is not met/,
   ],
   "another volume": [
     (c) => {

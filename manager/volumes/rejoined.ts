@@ -1,0 +1,25 @@
+// Recognizes a copy whose host has left the cluster and joined again, which gives the node a new ID.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
+import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+import { diskStateOf, epochOf, lineageOf } from "../../proto/model/volume/epoch.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { hostOf } from "./copies.ts";
+
+/** The record that seems to describe the same directory. Without an epoch, only the hostname suggests that. */
+export function rejoinedCopyOf(tx: ReadTx, old: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
+  const before = tx.nodes.get(old.nodeId);
+  if (before !== undefined && before.status.state !== NodeStatus_State.DOWN) return undefined;
+  return tx.volumes.byName(old.name).find((copy) => {
+    const joinedAtMs = tx.nodes.get(copy.nodeId)?.meta.createdAtMs ?? 0;
+    if (joinedAtMs <= old.meta.createdAtMs || hasLeft(tx, copy) || !copy.hasData || copy.id === old.id) return false;
+    const isSame = lineageOf(copy) === lineageOf(old) && epochOf(copy) === epochOf(old);
+    return isSame && diskStateOf(copy) === diskStateOf(old) && hostOf(tx, copy) === hostOf(tx, old);
+  });
+}
+
+/** Whether the copy's node can never return under its ID. */
+export function hasLeft(tx: ReadTx, { nodeId }: NormalizedVolumeCopy): boolean {
+  return (tx.nodes.get(nodeId)?.status.message ?? LEFT_MESSAGE) === LEFT_MESSAGE;
+}
