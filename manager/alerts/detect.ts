@@ -31,6 +31,7 @@ import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
+import { volumeConflict } from "./volume-conflict.ts";
 
 export interface Check {
   readonly event: AlertEvent;
@@ -90,6 +91,7 @@ export const CHECKS: readonly Check[] = [
       return atMs > now ? atMs : undefined;
     },
   },
+  { event: "volume-conflict", objectType: "volume", find: volumeConflict },
   {
     event: "replica",
     objectType: "volume",

@@ -37,6 +37,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   replica: { firing: "has an outdated or missing replica", resolved: "no longer has an outdated or missing replica" },
   "move-failed": { firing: "failed to move", resolved: "no longer has a failed move" },
   "restore-test-failed": { firing: "failed its restore test", resolved: "no longer has a failed restore test" },
+  "volume-conflict": { firing: "has conflicting copies", resolved: "no longer has conflicting copies" },
   "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
 

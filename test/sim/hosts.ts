@@ -20,6 +20,9 @@ interface Data {
 export class Hosts implements HostRecord {
   /** Counts starts on data that an earlier task wrote. A run without any proves nothing. */
   returns = 0;
+  /** Counts first starts on data that no task wrote. */
+  seededStarts = 0;
+  readonly #seeded = new Set<string>();
   /** By task id. */
   readonly #running = new Map<string, Container>();
   readonly #states = new Map<string, TaskState>();
@@ -50,6 +53,12 @@ export class Hosts implements HostRecord {
     for (const { task } of this.#on(nodeId)) this.step(nodeId, task, TaskState.FAILED);
   }
 
+  /** Something other than a task has filled a new volume. */
+  seed({ name, nodeId }: { readonly name: string; readonly nodeId: string }): void {
+    this.#newest.set(name, nodeId);
+    this.#seeded.add(name);
+  }
+
   exempt(nodeId: string): void {
     for (const container of this.#on(nodeId)) container.isExempt = true;
   }
@@ -67,7 +76,8 @@ export class Hosts implements HostRecord {
       const newest = this.#newest.get(name) ?? nodeId;
       if (!isShared && newest !== nodeId && exemption !== "empty")
         this.#fail(`${title}, but the data of volume ${name} is on ${newest}`);
-      if (this.#newest.has(name)) this.returns += 1;
+      if (this.#seeded.delete(name)) this.seededStarts += 1;
+      else if (this.#newest.has(name)) this.returns += 1;
       this.#newest.set(name, nodeId);
       const other = [...this.#running.values()].find((each) => {
         if (each.task.serviceName !== task.serviceName || !dataOf(each.task).some((data) => data.name === name))

@@ -5,6 +5,7 @@
 import { type ServiceDeps, createService, removeService } from "../../manager/control/services/services.ts";
 import { updateService } from "../../manager/control/services/update-service.ts";
 import type { Store } from "../../manager/store/store.ts";
+import { storeReports } from "../../manager/volumes/reports.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Cluster } from "../../proto/gen/objects.ts";
@@ -32,6 +33,8 @@ const HOST_PORT = PortConfig.create({
   publishedPort: 5432,
   publishMode: PortConfig_PublishMode.HOST,
 });
+/** Stands for a new volume that is filled just before its service is created. */
+const SEED = "seed";
 const SERVICES: Readonly<Record<string, readonly [Mount, SpecOptions]>> = {
   db: [local("data"), { endpoint: { mode: 0, ports: [HOST_PORT] } }],
   sidecar: [local("data"), {}],
@@ -39,6 +42,8 @@ const SERVICES: Readonly<Record<string, readonly [Mount, SpecOptions]>> = {
   shared: [NFS, { rebalance: { automatic: true, movesPerMinute: 60 } }],
   "shared-slots": [{ ...NFS, source: "share-{{.Task.Slot}}" }, { replicas: 2 }],
   loose: [local("loose"), { labels: { exempt: "empty" }, onVolumeUnavailable: VolumePolicy.EMPTY }],
+  seeded: [local(SEED), {}],
+  reader: [local(SEED, { readOnly: true }), { labels: { exempt: "start-first" } }],
   eager: [local("eager"), { labels: { exempt: "start-first" } }],
 };
 const IMAGES = ["image", "image", "image", "bad", "stuck", "crash"];
@@ -51,6 +56,7 @@ export class Operators {
   readonly #random: Random;
   readonly #hosts: Hosts;
   readonly #trace: (line: string) => void;
+  #seeds = 0;
 
   constructor(parts: { readonly random: Random; readonly hosts: Hosts; readonly trace: (line: string) => void }) {
     this.#random = parts.random;
@@ -131,13 +137,25 @@ export class Operators {
     if (what === "remove" || what === "recreate") await removeService(deps, { ref: name });
     if (what === "create" || what === "recreate") {
       const orders = { update: this.#config(name), rollback: this.#config(name) };
-      const spec = specOf(name, [mount], { ...options, ...orders, constraints: ["node.labels.fit!=no"] });
+      const source = mount.source === SEED ? await this.#seed(store) : mount.source;
+      const spec = specOf(name, [{ ...mount, source }], { ...options, ...orders, constraints: ["node.labels.fit!=no"] });
       await createService(deps, { spec: this.#withImage(spec, "image") }, LOCAL);
     } else if (found !== undefined && what !== "remove") {
       const spec = what === "scale" ? this.#scaled(found, options) : this.#withImage(found.spec, this.#pick(IMAGES));
       const rollbackTo = what === "rollback" ? 0 : undefined;
       await updateService(deps, { id: found.id, version: found.meta.version, spec, rollbackTo }, LOCAL);
     }
+  }
+
+  /** A standalone container fills a volume on any worker, which reports it. Returns the volume's name. */
+  async #seed(store: Store): Promise<string> {
+    const name = `${SEED}-${(this.#seeds += 1)}`;
+    const nodeId = this.#pick(WORKERS);
+    const report = { name, present: true, hasData: true, removed: false, shared: false };
+    this.#trace(`${nodeId} gets volume ${name}`);
+    await store.update((tx) => storeReports(tx, nodeId, [report]));
+    this.#hosts.seed({ name, nodeId });
+    return name;
   }
 
   #scaled({ spec }: NormalizedService, { replicas = 1 }: SpecOptions): NormalizedServiceSpec {

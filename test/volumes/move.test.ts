@@ -47,7 +47,7 @@ test("volume move takes a running task and its last write to another node", asyn
   assert.match(await lab.run("volume", "move", "--plan", "data", "w2"), /^data +20(\.\d+)?MB +w1 -> w2 +db$/m);
   const rejected = await lab.tsswarm("m1", ["volume", "move", "data", "m1"]);
   assert.equal(rejected.code, 1);
-  assert.match(rejected.stderr, /constraints or platforms of service db exclude node m1/);
+  assert.match(rejected.stderr, /node m1 cannot run service db \(constraint /);
 
   assert.match(await lab.run("volume", "move", "data", "w2"), /copying[^]*\nMoved volume data from w1 to w2\.\n$/);
   assert.deepEqual(await writersOn("w2"), ["w1", "stopped", "w2"]);

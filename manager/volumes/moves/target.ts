@@ -109,8 +109,12 @@ function whyConflicting(
 
 function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): string | undefined {
   for (const name of group.volumes) {
-    const rule = ruleOf(tx, copyOn(tx, group.source, name));
-    const excluded = whyExcluded(tx, { ...rule, users: [...rule.users, ...group.members] }, node);
+    const copy = copyOn(tx, group.source, name);
+    const rule = ruleOf(tx, copy);
+    // A job that filled the volume and has finished must not keep it from its first service.
+    const isFirstHome = !isHome(copy) && rule.users.length > 0;
+    const members = group.members.filter((member) => !isFirstHome || desiredTasksOf(tx, member).length > 0);
+    const excluded = whyExcluded(tx, { ...rule, users: [...rule.users, ...members] }, node);
     if (excluded !== undefined) return excluded;
   }
   for (const { service, slot } of group.members) {

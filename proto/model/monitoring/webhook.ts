@@ -21,6 +21,7 @@ export const ALERT_EVENTS = [
   "backup-failed",
   "backup-overdue",
   "replica",
+  "volume-conflict",
   "move-failed",
   "restore-test-failed",
 ] as const;

@@ -140,8 +140,8 @@ test("writers, readers and jobs that share a volume run together, where all thei
   assert.deepEqual(homeWarnings(cluster.view, cluster.service("app").spec), []);
 });
 
-test("services that their constraints keep apart each have a home, with a warning", () => {
-  const cluster = new VolumeCluster();
+test("with policy empty, services that their constraints keep apart each have a home, with a warning", () => {
+  const cluster = new VolumeCluster("upgraded");
   cluster.start("one", [DATA], { constraints: ["node.id==a"] });
   const spec = specOf("two", [DATA], { constraints: ["node.id==b"] });
   assert.match(homeWarnings(cluster.view, spec).join(), /^services one and two mount volume data on different nodes/);

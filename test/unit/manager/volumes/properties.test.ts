@@ -17,6 +17,8 @@ const SPECS = {
   db: specOf("db", [local("data")], { constraints, endpoint: { mode: 0, ports: [port] } }),
   app: specOf("app", [local("data")], { constraints }),
   slots: specOf("slots", [local("slot-{{.Task.Slot}}")], { constraints, replicas: 2 }),
+  seeded: specOf("seeded", [local("seed")], { constraints }),
+  reader: specOf("reader", [local("files", { readOnly: true })], { constraints }),
   nfs: specOf("nfs", [NFS], { constraints }),
 };
 type Name = keyof typeof SPECS;
@@ -30,6 +32,11 @@ class History {
   #count = 0;
 
   constructor() {
+    // Standalone containers have filled these.
+    for (const name of ["seed", "files"]) {
+      this.cluster.addCopy(name, "c");
+      this.data.set(name, "c");
+    }
     for (const name of Object.keys(SPECS)) this.create(name as Name);
   }
 

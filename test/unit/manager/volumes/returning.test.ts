@@ -104,6 +104,7 @@ for (const [name, [leave, comeBack]] of Object.entries(LEAVING))
 test("a new service joins the home that is in use, and waits for a choice among abandoned ones", () => {
   const cluster = new VolumeCluster();
   cluster.start("one", [DATA], { constraints: ["node.id==a"] });
+  cluster.addCopy("data", "b");
   cluster.start("two", [DATA], { constraints: ["node.id==b"] });
   cluster.removeService("one");
   assert.equal(cluster.start("app", [DATA]).nodeId, "b");

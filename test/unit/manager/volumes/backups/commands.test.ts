@@ -209,7 +209,7 @@ test("a deployer's restore does not take the home from a node that may still hav
     cluster.start(name, [local(`${stack}_data`)], { labels: { [STACK_LABEL]: stack }, constraints: ["node.id==a"] });
   await cluster.ok("backup shop_data", "shop");
   cluster.removeService("shop_db_main");
-  cluster.scale("shop_web", 0);
+  cluster.updateService("shop_web", ({ labels }) => specOf("shop_web", [local("shop_data")], { labels, replicas: 0 }));
   await cluster.pass();
   for (const target of ["shop_db_data", "shop_data"])
     await cluster.fails(`restore shop_data --as ${target} --overwrite --node b`, /away from host-a/, "shop");
