@@ -1,6 +1,6 @@
 // Reconciles volume homes with tasks: derives a missing home from a running task, records that a copy has data, moves a
-// home when a task has started elsewhere, and releases one that was never used. It queries no node, so it works with
-// workers of any version.
+// home when a task has started elsewhere or its host has joined again, and releases one that was never used. It queries
+// no node, so it works with workers of any version.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
@@ -17,6 +17,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
 import { isOutdated } from "./epochs/blocked.ts";
+import { followRejoined } from "./rejoined.ts";
 import { storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
 
@@ -134,6 +135,12 @@ function hasTakenOver(tx: ReadTx, task: NormalizedTask): boolean {
 function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   const copy = tx.volumes.get(id);
   if (copy === undefined) return 1;
+  const followed = followRejoined(tx, copy.name);
+  if (followed.length > 0) {
+    if (!tx.fits(limit, followed)) return "full";
+    putCopies(tx, followed);
+    return followed.length;
+  }
   const hasNode = tx.nodes.get(copy.nodeId) !== undefined;
   const isKept = isHome(copy) ? copy.hasData || (hasNode && isInUse(tx, copy)) : hasNode;
   if (isKept) return 1;

@@ -5,15 +5,27 @@ import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { diskStateOf, epochOf, lineageOf } from "../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { hostOf } from "./copies.ts";
+import { hostOf, isHome, withHome } from "./copies.ts";
+import { originFrom } from "./origin.ts";
 
-/** The record that seems to describe the same directory. Without an epoch, only the hostname suggests that. */
+/** Returns the records that move a home to its host's new node, if an epoch or a creation time identifies the data. */
+export function followRejoined(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
+  for (const home of tx.volumes.byName(name).filter((each) => isHome(each) && hasLeft(tx, each))) {
+    const copy = rejoinedCopyOf(tx, home);
+    const isIdentified = epochOf(home) > 0 || (home.createdAtMs !== undefined && copy?.createdAtMs !== undefined);
+    if (copy !== undefined && isIdentified) return withHome(tx, { ...copy, ...originFrom(home) }, home.homeOf);
+  }
+  return [];
+}
+
+/** The record that seems to describe the same directory. Older nodes report no creation time. */
 export function rejoinedCopyOf(tx: ReadTx, old: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
   const before = tx.nodes.get(old.nodeId);
   if (before !== undefined && before.status.state !== NodeStatus_State.DOWN) return undefined;
   return tx.volumes.byName(old.name).find((copy) => {
     const joinedAtMs = tx.nodes.get(copy.nodeId)?.meta.createdAtMs ?? 0;
     if (joinedAtMs <= old.meta.createdAtMs || hasLeft(tx, copy) || !copy.hasData || copy.id === old.id) return false;
+    if ((copy.createdAtMs ?? old.createdAtMs) !== (old.createdAtMs ?? copy.createdAtMs)) return false;
     const isSame = lineageOf(copy) === lineageOf(old) && epochOf(copy) === epochOf(old);
     return isSame && diskStateOf(copy) === diskStateOf(old) && hostOf(tx, copy) === hostOf(tx, old);
   });

@@ -1,5 +1,5 @@
 // Handles an active copy with an epoch that this state never assigned, as after a restore of the cluster's state: the
-// homes of older copies move to it. So does a home whose host has joined again with the same epoch.
+// homes of older copies move to it.
 
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -10,7 +10,7 @@ import { diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epo
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome, withHome } from "../copies.ts";
-import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
+import { hasLeft } from "../rejoined.ts";
 import { whyBlocked } from "./blocked.ts";
 import { operationOn } from "./busy.ts";
 import { joinedAfter } from "./conflicts.ts";
@@ -72,7 +72,7 @@ function isUnexpected({ activation, disk }: NormalizedVolumeCopy): boolean {
 
 /** A home outside the winner's lineage may be an unrelated volume, so it yields only on other evidence. */
 function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>): boolean {
-  if (epochOf(home) >= epochOf(winner)) return hasLeft(tx, home) && rejoinedCopyOf(tx, home) === winner;
+  if (epochOf(home) >= epochOf(winner)) return false;
   if (lineageOf(home) === lineageOf(winner)) return true;
   if (isHome(winner) || !isUnexpected(winner)) return false;
   if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";

@@ -13,7 +13,7 @@ import { LEFT_MESSAGE } from "../../../../../proto/model/monitoring/conditions.t
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { EpochCluster, replicated } from "../../../../support/epoch-cluster.ts";
 import { fc } from "../../../../support/fast-check.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import { VolumeCluster, local } from "../../../../support/volume-cluster.ts";
 
 const NODES = ["a", "b", "c"];
 const MOUNTS = { plain: local("data"), sized: replicated("data", { replicas: "1" }), replicated: replicated("data") };
@@ -122,6 +122,21 @@ for (const [kind, mount] of Object.entries(MOUNTS)) {
     assert.deepEqual(cluster.view.tasks.byNode("new"), []);
   });
 }
+
+test("a plain home that joins again is identified by its creation time, and continues its backup series", () => {
+  for (const createdAtMs of [1, 2]) {
+    const cluster = new VolumeCluster();
+    cluster.addCopy("data", "a", { createdAtMs: 1, hostname: "host-new", origin: "first" });
+    cluster.start("db", [MOUNTS.plain]);
+    cluster.removeNode("a");
+    cluster.nowMs += 1_000;
+    cluster.addNode("new");
+    cluster.addCopy("data", "new", { createdAtMs });
+    cluster.settle();
+    const found = [cluster.running("db")[0]?.nodeId, cluster.view.volumes.get("new.data")?.origin];
+    assert.deepEqual(found, createdAtMs === 1 ? ["new", "first"] : [undefined, undefined]);
+  }
+});
 
 test("a clone of a removed home's disk on another host does not take over", () => {
   const cluster = running(MOUNTS.replicated);
