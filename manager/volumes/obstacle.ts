@@ -3,7 +3,6 @@
 import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { levelForTask } from "../../proto/model/features.ts";
 import { cannotEncrypt } from "../../proto/model/network/tunnel-use.ts";
 import type {
   NormalizedNode,
@@ -11,21 +10,18 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
-import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
-import { encryptedNetworkOf, rejectedByEncryption } from "../placement/encryption.ts";
-import { formatLevelFilter } from "../placement/filters.ts";
+import { capabilityFilters } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { routesOf } from "../../proto/model/routes/routes.ts";
-import { ROUTES } from "../../proto/model/routes/features.ts";
 import { NodeLoad } from "../placement/node-load.ts";
-import { type Rejection, rejectedByResources } from "../placement/rejections.ts";
+import type { Rejection } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, hostOf } from "./copies.ts";
 import { drainFailureOf, followsMove } from "./moves/holds.ts";
+import { needsOf } from "./placement/rule.ts";
+import { plannedTask } from "./placement/slots.ts";
 import { choices, moves } from "./remedies/options.ts";
 import { adviceFor, adviceText, explainLost } from "./remedies/remedies.ts";
-import { hasReplicas } from "./replicas/desired.ts";
-import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
+import { type Requirement, prefersWaiting, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeTask, hasStarted, nextTaskOf } from "./uses.ts";
 
 const NODES_NAMED_MAX = 5;
@@ -35,11 +31,7 @@ const NODES_NAMED_MAX = 5;
  * for one that is moving.
  */
 export function waitsForVolumes(tx: ReadTx, service: NormalizedService): boolean {
-  return (
-    volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" ||
-    hasReplicas(tx, service) ||
-    followsMove(tx, service)
-  );
+  return prefersWaiting(tx, service) || followsMove(tx, service);
 }
 
 /** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
@@ -108,22 +100,12 @@ function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolum
   return rejection === undefined ? undefined : `${where}, ${cannotTake(rejection)}`;
 }
 
-/** Returns a rejection if the node is too old, too small or without WireGuard for the service's tasks even when empty. */
-function rejectionWhenEmpty(
-  tx: ReadTx,
-  node: NormalizedNode,
-  { endpoint, spec }: NormalizedService,
-): Rejection | undefined {
-  const { task } = spec;
-  const networks = [
-    ...task.networks.map(({ target }) => ({ networkId: target })),
-    ...(endpoint?.virtualAddresses ?? []),
-  ];
-  const encrypted = cannotEncrypt(node) ? encryptedNetworkOf(tx, { networks }) : undefined;
-  if (encrypted !== undefined) return rejectedByEncryption(node, encrypted);
-  const level = Math.max(levelForTask(task), routesOf(spec).length === 0 ? 1 : ROUTES.level);
+/** Returns a rejection if the node could not run the service's tasks even when empty. */
+function rejectionWhenEmpty(tx: ReadTx, node: NormalizedNode, service: NormalizedService): Rejection | undefined {
+  // A tunnel that is still being set up needs no operator.
+  const needs = { ...needsOf(tx, service), ...(cannotEncrypt(node) ? {} : { encryptedNetwork: undefined }) };
   const load = new NodeLoad(node, []);
-  return formatLevelFilter(level)?.refusals(load)[0] ?? rejectedByResources(load, task.reservations)[0];
+  return capabilityFilters(plannedTask({ service, slot: 1 }, node.id), needs).flatMap((each) => each.refusals(load))[0];
 }
 
 export function cannotTake({ remedy, message }: Rejection): string {

@@ -131,7 +131,17 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 }
 
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
-  const flags = ["hasData", "inConflict", "missing", "reported", "shared", "stack", "stale", "origin", "createdAtMs"] as const;
+  const flags = [
+    "hasData",
+    "inConflict",
+    "missing",
+    "reported",
+    "shared",
+    "stack",
+    "stale",
+    "origin",
+    "createdAtMs",
+  ] as const;
   const epochs = ["disk", "activation", "retirement"] as const;
   if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);

@@ -138,7 +138,11 @@ export class Operators {
     if (what === "create" || what === "recreate") {
       const orders = { update: this.#config(name), rollback: this.#config(name) };
       const source = mount.source === SEED ? await this.#seed(store) : mount.source;
-      const spec = specOf(name, [{ ...mount, source }], { ...options, ...orders, constraints: ["node.labels.fit!=no"] });
+      const spec = specOf(name, [{ ...mount, source }], {
+        ...options,
+        ...orders,
+        constraints: ["node.labels.fit!=no"],
+      });
       await createService(deps, { spec: this.#withImage(spec, "image") }, LOCAL);
     } else if (found !== undefined && what !== "remove") {
       const spec = what === "scale" ? this.#scaled(found, options) : this.#withImage(found.spec, this.#pick(IMAGES));

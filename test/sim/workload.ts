@@ -92,6 +92,9 @@ function volumesWorkload({ clusterId, fail, fork, users, seed, trace }: Workload
     disturb: (agents) => operators.disturb(agents),
     act: ({ store }) => operators.act(store),
     repair: (store) => operators.restoreLabels(store).then(() => users.repair(store)),
-    situations: () => ({ "tasks started on the data of an earlier one": hosts.returns, "tasks started on the data of a standalone container": hosts.seededStarts }),
+    situations: () => ({
+      "tasks started on the data of an earlier one": hosts.returns,
+      "tasks started on the data of a standalone container": hosts.seededStarts,
+    }),
   };
 }

@@ -11,6 +11,7 @@ import { needsOperator } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
+import { rejoinedCopyOf } from "../rejoined.ts";
 import { hasReplicas, servicesOn } from "../replicas/desired.ts";
 import {
   type Remedy,
@@ -45,11 +46,12 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
   }
   // The data is safe elsewhere, and this copy is only in the way.
   if (!isHome(copy) && relativesOf(tx, copy).some(isUsable)) return [...choices(tx, [copy]), removal(tx, copy)];
+  const rejoined = choices(tx, [rejoinedCopyOf(tx, copy) ?? []].flat());
   return [
-    ...waiting(tx, copy),
+    ...(rejoined.length > 0 ? rejoined : waiting(tx, copy)),
     ...failovers(tx, copy),
     ...restores(tx, copy, startsEmpty),
-    ...choices(tx, fit),
+    ...choices(tx, fit).filter(({ command }) => command !== rejoined[0]?.command),
     ...(startsEmpty ? [] : givingUp(tx, copy, service)),
   ];
 }
@@ -78,6 +80,8 @@ export function adviceText(remedies: readonly Remedy[]): string {
 export function whyLost(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
+  if (rejoinedCopyOf(tx, copy) !== undefined)
+    return `volume ${copy.name} is on ${host}, which has joined again as a new node`;
   if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster`;
   if (node.status.state === NodeStatus_State.DOWN) return `volume ${copy.name} is on ${host}, which is down`;
   return copy.missing ? `volume ${copy.name} is missing on ${host}` : undefined;

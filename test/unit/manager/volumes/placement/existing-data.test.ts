@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { useVolume } from "../../../../../manager/control/volumes/use.ts";
 import { homeWarnings } from "../../../../../manager/volumes/warnings.ts";
 import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
@@ -41,6 +42,19 @@ for (const [maker, make] of Object.entries(MAKERS))
     await cluster.pass();
     assert.match(cluster.first("db").volumes?.warning ?? "", /the data of volume data stayed on host-a/);
   });
+
+test("a service that is kept apart can get its own copy, and is not told to give up the other's", () => {
+  const cluster = new VolumeCluster();
+  cluster.start("other", [DATA], ON_A);
+  cluster.createService("db", specOf("db", [DATA], ON_B));
+  cluster.lose("a");
+  cluster.settle();
+  assert.match(cluster.reasonOf("db"), /which is down: bring host-a back, or leave the data behind/);
+  cluster.addCopy("data", "b", { hasData: false });
+  cluster.commit((tx) => useVolume(tx, { name: "data", nodeRef: "b", serviceRef: "db", force: false }));
+  cluster.settle();
+  assert.deepEqual([cluster.first("db").nodeId, cluster.copies("data")], ["b", ["a: other", "b: db"]]);
+});
 
 test("a job's data counts before its node reports the files", () => {
   const cluster = new VolumeCluster();

@@ -18,7 +18,10 @@ import { type VolumeCluster, local, specOf } from "../../../../support/volume-cl
 const NOT_C = { constraints: ["node.id!=c"] };
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 
-function withTask(spec: NormalizedServiceSpec, more: Parameters<typeof TaskSpec.fromPartial>[0]): NormalizedServiceSpec {
+function withTask(
+  spec: NormalizedServiceSpec,
+  more: Parameters<typeof TaskSpec.fromPartial>[0],
+): NormalizedServiceSpec {
   const { placement = spec.task.placement, reservations = spec.task.reservations } = TaskSpec.fromPartial(more);
   const container = { ...spec.task.container, usernsMode: more.container?.usernsMode ?? "" };
   return { ...spec, task: { ...spec.task, container, placement, reservations } };
@@ -166,7 +169,9 @@ test("restores wait for a node, spread like their tasks, and keep each task's vo
 });
 
 test("a restore in progress takes the room of its task", async (t) => {
-  const specs = ["one", "two"].map((name) => withTask(specOf(name, [local(name)]), { reservations: { memoryBytes: 3e9 } }));
+  const specs = ["one", "two"].map((name) =>
+    withTask(specOf(name, [local(name)]), { reservations: { memoryBytes: 3e9 } }),
+  );
   const cluster = await afterLoss(t, specs);
   describeNode(cluster, "b", { resources: specs[0]?.task.reservations });
   cluster.setAvailability("b", ACTIVE);
