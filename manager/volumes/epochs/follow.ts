@@ -72,9 +72,10 @@ function isUnexpected({ activation, disk }: NormalizedVolumeCopy): boolean {
 
 /** A home outside the winner's lineage may be an unrelated volume, so it yields only on other evidence. */
 function yieldsTo(tx: ReadTx, { home, winner }: Record<"home" | "winner", NormalizedVolumeCopy>): boolean {
-  if (epochOf(home) >= epochOf(winner)) return false;
-  if (lineageOf(home) === lineageOf(winner)) return true;
-  if (isHome(winner) || !isUnexpected(winner)) return false;
+  // A former home that has become a replica has the epoch of the copy that it follows.
+  const isBehind = epochOf(home) < epochOf(winner);
+  if (lineageOf(home) === lineageOf(winner)) return isBehind || diskStateOf(home) === VolumeDisk_State.REPLICA;
+  if (!isBehind || isHome(winner) || !isUnexpected(winner)) return false;
   if (diskStateOf(home) === VolumeDisk_State.SEALED) return operationOn(tx, home.name)?.kind !== "move";
   const node = tx.nodes.get(winner.nodeId);
   const isLost = home.missing || (tx.nodes.get(home.nodeId)?.status.state ?? DOWN) === DOWN;

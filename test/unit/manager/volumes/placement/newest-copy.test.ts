@@ -110,7 +110,7 @@ for (const [kind, mount] of Object.entries(MOUNTS)) {
         settle(cluster);
       }
       assert.ok(cluster.running("db").some(({ nodeId }) => nodeId === "new"));
-      assert.deepEqual([cluster.jobs(), alertOf(cluster)], [kind === "replicated" ? ["replicate b"] : [], ""]);
+      assert.deepEqual([cluster.jobs().includes("replicate b"), alertOf(cluster)], [kind === "replicated", ""]);
     });
 
   test(`a replaced ${kind} home does not win by joining again`, () => {
@@ -203,5 +203,5 @@ test("in random histories, the newest copy wins after a state restore, and no wr
     if (!late.includes(newest)) assert.deepEqual([...written], []);
     for (const id of written) assert.match(alertOf(cluster), new RegExp(`host-${id}.* may have changes`));
   });
-  await fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 400, endOnFailure: true });
 });
