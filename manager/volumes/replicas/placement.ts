@@ -15,6 +15,7 @@ import type { SizedOptions } from "../../../proto/model/volume/sized.ts";
 import { hasBtrfs, isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
+import { awaitedReports } from "../epochs/conflicts.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
 import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyExcluded } from "../placement/rule.ts";
 import { withCompanions } from "./desired.ts";
@@ -107,6 +108,8 @@ function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob): Uni
 function candidates(tx: ReadTx, replicated: Ruled): readonly string[] {
   const { home, jobs, moveTargetId } = replicated;
   if (tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY || home.missing) return [];
+  // A recorded replica may have become the newest copy since the restored state was saved.
+  if (awaitedReports(tx) !== undefined) return [];
   const others = tx.volumeJobs.byVolume(home.name).filter((job) => job.ownerId !== home.id && job.peerNodeId !== "");
   const taken = new Set([home.nodeId, moveTargetId, ...[...jobs, ...others].map(({ nodeId }) => nodeId)]);
   // The volumes of one task can fail over only to a node that has a replica of each.

@@ -12,6 +12,7 @@ import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { operationOn } from "../epochs/busy.ts";
+import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
 import { type DesiredJob, type Source, desiredJobs, isReplicaJob, sourcesOf } from "./jobs.ts";
 
@@ -92,7 +93,7 @@ export class ReplicaPass implements Pass {
  */
 function startLineage(tx: WriteTx, { home, options }: Source, { limit, now }: Run): boolean {
   if (options.replicas <= 1 || lineageOf(home) !== "" || home.missing) return true;
-  if (restoreHoldOf(tx) !== undefined || operationOn(tx, home.name) !== undefined) return true;
+  if ((restoreHoldOf(tx) ?? awaitedReports(tx)) !== undefined || operationOn(tx, home.name) !== undefined) return true;
   // An activation would interrupt the growth.
   if (options.capacityBytes > (home.disk?.capacityBytes ?? 0)) return true;
   const activation = { services: home.homeOf, now };
