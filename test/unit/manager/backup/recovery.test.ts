@@ -213,7 +213,10 @@ test("volumes that share a name each return to their host", async (t) => {
     const cluster = await open(t);
     cluster.exempt.add("logs");
     if (isGlobal) cluster.start("logs", [local("own")], { mode: { $case: "global", value: {} } });
-    else for (const id of ["a", "c"]) cluster.start(id, [local("own")], { constraints: [`node.hostname==host-${id}`] });
+    else
+      for (const id of ["a", "c"])
+        cluster.createService(id, specOf(id, [local("own")], { constraints: [`node.hostname==host-${id}`] }));
+    cluster.settle();
     const [ofA, ofC] = [save(cluster, "own", { node: "host-a" }), save(cluster, "own", { node: "host-c" })];
     const nodes = (): string =>
       ["logs", "a", "c"]
