@@ -41,6 +41,8 @@ export class BackupWorker {
   readonly #working = new Set<string>();
   /** IDs of the destinations that a failure has shown to be full, or to lack data. */
   readonly #troubled = { full: new Set<string>(), damaged: new Set<string>() };
+  /** IDs of those in which a restore met the damage, so that only reading the data may find it. */
+  readonly #unreadable = new Set<string>();
   /** By destination ID. It stands in for the time of the last check while none is stored. */
   readonly #checkedAtMs = new Map<string, UnixMs>();
 
@@ -73,8 +75,11 @@ export class BackupWorker {
 
   #observe({ action, kind, object }: StoreEvent): void {
     if (kind === "backupState" || kind === "backupDestination") this.#changed.raise();
-    if (kind === "volumeJob" && action === "update" && object.work && "destinationId" in object.work.value)
-      this.#note(object.work.value, object.status.repositoryTrouble);
+    if (kind !== "volumeJob" || action !== "update" || !object.work || !("destinationId" in object.work.value)) return;
+    const { status, work } = object;
+    const { destinationId } = object.work.value;
+    if (work.$case !== "backup" && status.repositoryTrouble === "damaged") this.#unreadable.add(destinationId);
+    this.#note({ destinationId }, status.repositoryTrouble);
   }
 
   #note({ destinationId }: { readonly destinationId: string }, trouble: string | undefined): void {
@@ -115,7 +120,8 @@ export class BackupWorker {
       start("check", async (work) => {
         damaged.delete(id);
         this.#checkedAtMs.set(id, clock.now());
-        await checkRepository(work, isDue ? checkScheduleOf(destination).readPercent : 0);
+        const readsAll = this.#unreadable.delete(id) && destination.repository?.damage === undefined;
+        await checkRepository(work, readsAll ? 100 : isDue ? checkScheduleOf(destination).readPercent : 0);
       });
   }
 

@@ -72,7 +72,7 @@ test("after a file is lost, a backup fails until the index is repaired, and then
 });
 
 test("a corrupt file is found in its share, is remembered, and fails only the backups that need it", async (t) => {
-  const { check, pack, repositories, repository, store } = await open(t);
+  const { check, fetch, pack, repositories, repository, store } = await open(t);
   const bytes = randomBytes(DATA_BYTES);
   const first = await store(bytes);
   const path = pack("data");
@@ -80,6 +80,7 @@ test("a corrupt file is found in its share, is remembered, and fails only the ba
   const part = 1 + (Number.parseInt(basename(path).slice(0, 2), 16) % 2);
   assert.equal(await check({ part: 3 - part, parts: 2 }), undefined);
   assert.deepEqual(await check({ part, parts: 2 }), [first]);
+  await assert.rejects(fetch(first), (error) => repositoryTroubleOf(error) === "damaged");
   await assert.rejects(store(bytes), /discarded because it needs a corrupt file/);
   await store();
   assert.deepEqual(await check(), [first]);
@@ -115,12 +116,14 @@ test("space is freed on a disk without a free byte", async (t) => {
 });
 
 test("a removal that the storage does not carry out fails", async (t) => {
-  const { pack, repositories, repository, store } = await open(t, smallDisk(t));
+  const { pack, repositories, repository, restic, store } = await open(t, smallDisk(t));
   const id = await store();
-  const snapshots = join(repository.url, "snapshots");
-  execFileSync("chattr", ["+i", snapshots, join(pack("data"), "..")]);
-  await assert.rejects(repositories.forget(repository, [id], t.signal), /did not delete backup/);
-  execFileSync("chattr", ["-i", snapshots]);
+  // Some versions of restic exit with 0 when the storage denies the deletion.
+  const path = join(restic.options.dir, "forgetful");
+  writeFileSync(path, `#!/bin/sh\n[ "$1" = forget ] || exec /usr/bin/restic "$@"\n`, { mode: 0o755 });
+  const denied = resticRig(t, { path }).repositories;
+  await assert.rejects(denied.forget(repository, [id], t.signal), /did not delete backup/);
+  execFileSync("chattr", ["+i", join(pack("data"), "..")]);
   await repositories.forget(repository, [id], t.signal);
   await assert.rejects(repositories.prune(repository, "routine", t.signal), /did not delete unused data/);
 });

@@ -106,6 +106,12 @@ const RULES: readonly Rule[] = [
     text: "the server cannot be reached; check the URL, the network and the daemon's proxy settings",
     quotes: true,
   },
+  {
+    pattern: /^unable to remove .* from the repository/,
+    code: "FailedPrecondition",
+    text: "the storage did not delete a file; check that the credentials may delete files, and any object lock",
+    quotes: true,
+  },
   { pattern: /read-only file system/, code: "FailedPrecondition", text: "the directory is read-only on this node" },
   { pattern: /no space left on device/, code: "ResourceExhausted", text: "a disk is full; free space", quotes: true },
 ];

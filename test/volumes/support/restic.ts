@@ -1,6 +1,6 @@
 // The restic wrapper on a temporary directory, and plain restic to check its work.
 
-import { execFile, execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { createCipheriv, createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -54,10 +54,20 @@ export function writeEncrypted(dir: string, value: object, masterKeyJson: string
   const nonce = Buffer.alloc(16, 7);
   const data = createCipheriv("aes-256-ctr", Buffer.from(encrypt, "base64"), nonce).update(JSON.stringify(value));
   const pad = createCipheriv("aes-128-ecb", Buffer.from(mac.k, "base64"), null).update(nonce);
-  const key = Buffer.concat([Buffer.from(mac.r, "base64"), pad]).toString("hex");
-  const tag = execFileSync("openssl", ["mac", "-macopt", `hexkey:${key}`, "-binary", "POLY1305"], { input: data });
+  const tag = poly1305(data, { r: Buffer.from(mac.r, "base64"), pad });
   const file = Buffer.concat([nonce, data, tag]);
   const path = join(dir, createHash("sha256").update(file).digest("hex"));
   writeFileSync(path, file);
   return path;
+}
+
+/** As in RFC 8439. Node offers it only together with ChaCha20. */
+function poly1305(data: Buffer, key: { readonly r: Buffer; readonly pad: Buffer }): Buffer {
+  const numberOf = (bytes: Iterable<number>): bigint => [...bytes].reduceRight((n, byte) => n * 256n + BigInt(byte), 0n);
+  const r = numberOf(key.r) & 0x0ffffffc0ffffffc0ffffffc0fffffffn;
+  let sum = 0n;
+  for (let at = 0; at < data.length; at += 16)
+    sum = ((sum + numberOf([...data.subarray(at, at + 16), 1])) * r) % (2n ** 130n - 5n);
+  sum += numberOf(key.pad);
+  return Buffer.from(Array.from({ length: 16 }, (_, index) => Number((sum >> BigInt(8 * index)) & 255n)));
 }

@@ -32,7 +32,7 @@ async function examine(work: Maintenance, share: DataShare | undefined): Promise
     inTurn(work, async (repository, signal) => {
       const damage = await repositories.findDamage(repository, data, signal);
       await record(work, damage);
-      await correctLastBackups(work);
+      await correctLastBackups(work, "check");
       return damage;
     });
   if (!(await inTurn(work, (...step) => repositories.isIndexSound(...step)))) {

@@ -1,13 +1,15 @@
 // Keeps a backup that is gone or damaged from being shown, tested or suggested as a volume's last one.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
+import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { parseSeriesTag } from "../../../volumes/backups/series.ts";
 import { repositoryOf } from "../find.ts";
 import { type Maintenance, destinationOf } from "./turns.ts";
 
-export async function correctLastBackups(work: Maintenance): Promise<void> {
+/** A schedule whose last backup a check finds lost has failed, until its next backup. */
+export async function correctLastBackups(work: Maintenance, after: "check" | "removal"): Promise<void> {
   const { destinationId, repositories, signal, store } = work;
   // The listing may lack a backup that succeeds after this.
   const states = store.view().backupStates.all();
@@ -22,7 +24,9 @@ export async function correctLastBackups(work: Maintenance): Promise<void> {
       const good = all.filter((each) => each.isDamaged !== true);
       const own = good.filter((each) => tx.clusters.get(each.clusterId) && each.stack === (stack ?? each.stack));
       const isGone = snapshotId !== "" && !good.some((each) => each.id === snapshotId);
-      const next = withEarlier(isGone ? withLast(state, own[0]) : state, good);
+      const isFailure = after === "check" && state.dueAtMs !== 0 && state.error === "";
+      const error = isFailure ? `backup ${shortBackupId(snapshotId)} is damaged or gone: make a new one` : state.error;
+      const next = withEarlier(isGone ? withLast({ ...state, error }, own[0]) : state, good);
       if (!equalValues(next, state)) tx.backupStates.update(next);
     });
 }

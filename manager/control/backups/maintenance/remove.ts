@@ -26,7 +26,7 @@ export async function removeBackups(work: Maintenance, { force, refs }: RemoveBa
     await changeDestination(work, { needsPrune: true });
     const left = backups.map(({ id }) => id).filter((id) => chosen.has(id));
     // This also follows a removal that fails partway.
-    await repositories.forget(repository, left, signal).finally(() => correctLastBackups(work));
+    await repositories.forget(repository, left, signal).finally(() => correctLastBackups(work, "removal"));
     return [...chosen];
   });
 }

@@ -85,6 +85,7 @@ test("damage fails the check, raises an alert, marks the backup and replaces it 
   assert.match(alertOf(cluster), /data is missing, which affects 1 of its backups/);
   assert.match(await cluster.ok("destination ls"), /is damaged/);
   assert.match(cluster.state("data").snapshotId, /^00000002/);
+  assert.match(cluster.state("data").error, /backup 00000003 is damaged or gone/);
   await cluster.ok("restore data --as copy");
   assert.match(cluster.view.volumeRestores.all()[0]?.snapshotId ?? "", /^00000002/);
   await cluster.fails("destination rm-backup disk 00000001 00000002", /no good backup left/);
@@ -115,6 +116,14 @@ test("a backup that finds data missing starts a repair, which a new leader finis
   await cluster.pass();
   assert.ok(cluster.isIndexSound);
   assert.match(alertOf(cluster), /affects 1/);
+});
+
+test("a restore that meets unknown damage starts a check of all the data", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.silent.add("b");
+  await cluster.ok("restore data --as copy --node host-b --detach");
+  await report(cluster, { state: VolumeJobStatus_State.FAILED, error: "no", repositoryTrouble: "damaged" });
+  assert.deepEqual(callsOf(cluster, "findDamage"), ["findDamage 1/1"]);
 });
 
 test("a damaged backup that an older node reports as good displaces no good one", async (t) => {
