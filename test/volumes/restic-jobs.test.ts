@@ -253,6 +253,6 @@ test("a damaged repository fails the restore", async (t) => {
   const pack = packs.map((name) => join(location.url, "data", name)).find((path) => statSync(path).size > 200_000);
   assert.ok(pack !== undefined);
   writeFileSync(pack, readFileSync(pack).fill(0, 1_000, 1_100));
-  await assert.rejects(restore({ snapshotId }), /restic exited with status 1/);
+  await assert.rejects(restore({ snapshotId }), /needs data that is missing or corrupt/);
   assert.equal(await volumes.staging.isComplete("s1"), false);
 });

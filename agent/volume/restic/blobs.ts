@@ -5,8 +5,7 @@ import { PassThrough } from "node:stream";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { BackupBlob } from "../../../proto/model/volume/repository.ts";
-import { LONG } from "./restic.ts";
-import type { Remote } from "./snapshots.ts";
+import { LONG, type Remote } from "./restic.ts";
 import { isSnapshotId } from "./tags.ts";
 
 export const IMAGES_DIR = "/images";

@@ -11,8 +11,8 @@ import { affectedSnapshots } from "./affected.ts";
 import { resticFailure } from "./failure.ts";
 import { eachLine } from "./lines.ts";
 import { listFiles } from "./pack-index.ts";
-import { LONG } from "./restic.ts";
-import { type Remote, listBackups } from "./snapshots.ts";
+import { LONG, type Remote } from "./restic.ts";
+import { listBackups } from "./snapshots.ts";
 
 const MARKS_MAX = 10_000;
 const BLOBS_MAX = 200_000;

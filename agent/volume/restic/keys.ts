@@ -8,8 +8,7 @@ import { newId } from "../../../proto/model/ids.ts";
 import { withPassphrase, wrongPassphrase } from "../../../proto/model/volume/repository.ts";
 import { hasCause, repositoryError } from "./failure.ts";
 import { checkRepository, isDirectory } from "./program.ts";
-import { SHORT, parseOutput } from "./restic.ts";
-import type { Remote } from "./snapshots.ts";
+import { type Remote, SHORT, parseOutput } from "./restic.ts";
 
 /** restic tries no more keys than this, so another one could lock out the passphrase. */
 const KEYS_MAX = 20;

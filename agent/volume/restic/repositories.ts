@@ -9,8 +9,8 @@ import { forget, prune, repairIndex, unlock } from "./cleanup.ts";
 import { repositoryError } from "./failure.ts";
 import { connect, removeKey } from "./keys.ts";
 import { despitePrune, isIndexSound } from "./pack-index.ts";
-import { LONG, type Restic } from "./restic.ts";
-import { type Remote, createSnapshot, findBackup, listBackups } from "./snapshots.ts";
+import { LONG, type Remote, type Restic } from "./restic.ts";
+import { createSnapshot, findBackup, listBackups } from "./snapshots.ts";
 
 const STATE_FILE = "cluster.backup";
 /** A little more than the largest state that can be restored. */

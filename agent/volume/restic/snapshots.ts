@@ -1,7 +1,6 @@
 // Creates and lists the snapshots that hold backups.
 
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
-import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import { CORRUPT_PACKS_MAX, withMarks } from "../../../proto/model/volume/damage.ts";
 import { type BackupListing, type StoredBackup, missingDataError } from "../../../proto/model/volume/repository.ts";
 import { affectedSnapshots } from "./affected.ts";
@@ -16,8 +15,6 @@ const LISTED_MAX = 100_000;
 /** Longer than a killed process's lock lasts. */
 const LOCK_WAIT_MS = 35 * 60_000;
 const SOME_FILES_UNREADABLE = 3;
-
-export type { Remote };
 
 export interface NewSnapshot extends Pick<Command, "files" | "mounts" | "onWaiting"> {
   readonly description: Description;

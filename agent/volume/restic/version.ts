@@ -1,7 +1,6 @@
 // The version of the installed restic.
 
-import { SHORT } from "./restic.ts";
-import type { Remote } from "./snapshots.ts";
+import { type Remote, SHORT } from "./restic.ts";
 
 /** N for version 0.N, and Infinity for any other. */
 export async function resticMinor({ repository, restic }: Remote, signal: AbortSignal): Promise<number> {

@@ -63,7 +63,8 @@ export function writeEncrypted(dir: string, value: object, masterKeyJson: string
 
 /** As in RFC 8439. Node offers it only together with ChaCha20. */
 function poly1305(data: Buffer, key: { readonly r: Buffer; readonly pad: Buffer }): Buffer {
-  const numberOf = (bytes: Iterable<number>): bigint => [...bytes].reduceRight((n, byte) => n * 256n + BigInt(byte), 0n);
+  const numberOf = (bytes: Iterable<number>): bigint =>
+    [...bytes].reduceRight((n, byte) => n * 256n + BigInt(byte), 0n);
   const r = numberOf(key.r) & 0x0ffffffc0ffffffc0ffffffc0fffffffn;
   let sum = 0n;
   for (let at = 0; at < data.length; at += 16)

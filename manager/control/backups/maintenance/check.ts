@@ -6,7 +6,7 @@ import type { DataShare } from "../../../../proto/model/volume/repository.ts";
 import { repositoryOf } from "../find.ts";
 import { correctLastBackups } from "./last-backups.ts";
 import { outcomeOf } from "./outcome.ts";
-import { type Maintenance, changeDestination, destinationOf, exclusively, inTurn } from "./turns.ts";
+import { type Maintenance, changeDestination, destinationOf, exclusively, inTurn, whyRead } from "./turns.ts";
 
 /** Returns the damage, if any. A check that cannot finish is recorded too, and throws. */
 export async function checkRepository(work: Maintenance, readPercent: number): Promise<RepositoryDamage | undefined> {
@@ -27,7 +27,8 @@ export async function checkRepository(work: Maintenance, readPercent: number): P
 
 async function examine(work: Maintenance, share: DataShare | undefined): Promise<RepositoryDamage | undefined> {
   const { repositories } = work;
-  const repair = (): Promise<void> => exclusively(work, (...step) => repositories.repairIndex(...step));
+  // A repair deletes no data and backups depend on it, so it does not wait for a recovery that lacks a node.
+  const repair = (): Promise<void> => exclusively(work, (...step) => repositories.repairIndex(...step), whyRead);
   const find = (data?: DataShare): Promise<RepositoryDamage | undefined> =>
     inTurn(work, async (repository, signal) => {
       const damage = await repositories.findDamage(repository, data, signal);

@@ -25,8 +25,11 @@ export async function removeBackups(work: Maintenance, { force, refs }: RemoveBa
     if (!force) checkNoneIsLast(backups, chosen);
     await changeDestination(work, { needsPrune: true });
     const left = backups.map(({ id }) => id).filter((id) => chosen.has(id));
-    // This also follows a removal that fails partway.
-    await repositories.forget(repository, left, signal).finally(() => correctLastBackups(work, "removal"));
+    try {
+      await repositories.forget(repository, left, signal);
+    } finally {
+      await correctLastBackups(work, "removal");
+    }
     return [...chosen];
   });
 }

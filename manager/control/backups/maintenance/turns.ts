@@ -59,12 +59,16 @@ export async function inTurn<T>(work: Maintenance, step: Step<T>): Promise<T> {
 }
 
 /** For a step that deletes files. A restore that begins interrupts it, and it is repeated afterwards. */
-export async function exclusively<T>(work: Maintenance, step: Step<T>): Promise<T> {
+export async function exclusively<T>(
+  work: Maintenance,
+  step: Step<T>,
+  whyWait: typeof whyRead = whyNeeded,
+): Promise<T> {
   const { clock, signal, waitMs } = work;
   const untilMs = clock.monotonicMs() + waitMs;
   for (;;) {
     try {
-      return await inTurn(work, (repository) => untilRestore(work, (until) => step(repository, until)));
+      return await inTurn(work, (repository) => untilRestore(work, whyWait, (until) => step(repository, until)));
     } catch (error) {
       if (!isRepositoryBusy(error) || clock.monotonicMs() >= untilMs) throw error;
       work.onWaiting?.(errorText(error));
@@ -77,11 +81,15 @@ export function busyError(reason: string): SwarmError {
   return new SwarmError("Unavailable", reason, { details: REPOSITORY_BUSY });
 }
 
-async function untilRestore<T>(work: Maintenance, action: (signal: AbortSignal) => Promise<T>): Promise<T> {
+async function untilRestore<T>(
+  work: Maintenance,
+  whyWait: typeof whyRead,
+  action: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const destination = destinationOf(work);
   const child = childSignal(work.signal);
   const check = (): void => {
-    const reason = whyNeeded(work.store.view(), destination);
+    const reason = whyWait(work.store.view(), destination);
     if (reason !== undefined) child.abort(busyError(reason));
   };
   const unsubscribe = work.store.subscribe(({ events }) => {
@@ -98,9 +106,13 @@ async function untilRestore<T>(work: Maintenance, action: (signal: AbortSignal) 
 }
 
 /** Says what reads the destination's backups, or is about to. */
-export function whyNeeded(view: ReadTx, { id, name }: NormalizedBackupDestination): string | undefined {
+export function whyNeeded(view: ReadTx, destination: NormalizedBackupDestination): string | undefined {
   if (isRecovering(view)) return "the cluster is being recovered";
   if (restoreHoldOf(view) !== undefined) return "the cluster's restored state is not applied yet";
+  return whyRead(view, destination);
+}
+
+export function whyRead(view: ReadTx, { id, name }: NormalizedBackupDestination): string | undefined {
   const restore = view.volumeRestores.all().find((each) => each.destinationName === name && isRestoring(each));
   if (restore !== undefined) return `volume ${restore.volume} is being restored`;
   const job = view.volumeJobs

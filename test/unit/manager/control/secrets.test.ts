@@ -114,6 +114,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   },
   updateBackupDestination: { name: "disk", repository: undefined, passphrase: "" },
   listBackupDestinations: {},
+  maintainBackupDestination: { destination: "disk", action: { $case: "check", value: {} } },
   removeBackupDestination: { ref: "other" },
   setBackupSchedule: { volume: "data", destination: "", cron: "@daily", keep: undefined },
   dismissBackupAlerts: { volume: "data" },

@@ -17,6 +17,7 @@ import { ControlService } from "../../../../proto/gen/control.ts";
 import { NodeCaService } from "../../../../proto/gen/ca.ts";
 import type { RaftFrame } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
+import type { CallOptions, Handlers } from "../../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../../support/cluster-state.ts";
 import { ManualClock } from "../../../support/manual-clock.ts";
@@ -122,8 +123,7 @@ test("Raft and dispatcher calls cannot be forwarded in a node's name", async () 
   await group.close();
 });
 
-test("distinguishes a leader that accepts nothing from having no leader", async () => {
-  const clock = new ManualClock();
+function followerOf(client: object, clock: ManualClock): Handlers<typeof ControlService> {
   const leader = { raftId: 1, nodeId: "m1", addr: "10.0.0.1:2377" };
   const log = {
     self: { ...leader, raftId: 2 },
@@ -131,9 +131,8 @@ test("distinguishes a leader that accepts nothing from having no leader", async 
     members: () => [],
     status: () => ({ role: "follower", term: 3, leader }),
   } as unknown as GroupLog;
-  const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk is full"));
-  const link = { client: () => ({ createService: refuse }), ready: () => Promise.resolve(), close: () => undefined };
-  const proxy = leaderProxy({
+  const link = { client: () => client, ready: () => Promise.resolve(), close: () => undefined };
+  return leaderProxy({
     service: ControlService,
     leadership: new LeaderLocator({ log, store: new Store({ now: () => clock.now() }), clock }),
     peers: new Peers(() => link as unknown as ManagerLink),
@@ -141,7 +140,21 @@ test("distinguishes a leader that accepts nothing from having no leader", async 
     admit: () => undefined,
     onRoles: () => () => undefined,
     repeatable: [],
+    slow: /Backup/,
   });
+}
+
+test("only a slow call may take over a minute when it is forwarded", async () => {
+  const limitOf = (_request: unknown, { timeoutMs }: CallOptions): Promise<unknown> => Promise.resolve(timeoutMs);
+  const proxy = followerOf({ getService: limitOf, removeBackupDestination: limitOf }, new ManualClock());
+  assert.equal(await proxy.getService({ ref: "web" }, LOCAL), 60_000);
+  assert.equal(await proxy.removeBackupDestination({ ref: "disk" }, LOCAL), 86_400_000);
+});
+
+test("distinguishes a leader that accepts nothing from having no leader", async () => {
+  const clock = new ManualClock();
+  const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk is full"));
+  const proxy = followerOf({ createService: refuse }, clock);
   const outcome = assert.rejects(proxy.createService({ spec: webSpec() }, LOCAL), {
     code: "Unavailable",
     message: "the leader at 10.0.0.1:2377 rejected the call: the manager's disk is full",

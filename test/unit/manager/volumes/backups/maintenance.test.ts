@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { CHECKS } from "../../../../../manager/alerts/detect.ts";
+import { whyNeeded, whyRead } from "../../../../../manager/control/backups/maintenance/turns.ts";
 import { abortable } from "../../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { RepositoryDamage } from "../../../../../proto/gen/backup-specs.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
+import { RecoveredVolume, Recovery } from "../../../../../proto/gen/recovery.ts";
 import { type VolumeJobStatus, VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { damageMark } from "../../../../../proto/model/volume/damage.ts";
 import { REPOSITORY_BUSY } from "../../../../../proto/model/volume/repository.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
@@ -167,6 +170,32 @@ test("retention waits for a restore, and a restore interrupts a prune, which is 
   assert.deepEqual(await afterAMinute(), [true]);
   await cluster.ok("restore copy --cancel");
   assert.deepEqual(await afterAMinute(), [true, false]);
+});
+
+test("retention waits for a restore test", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.silent.add("b");
+  cluster.changeNode("b", (node) => ({ ...node, description: { ...node.description, engineVersion: VERSION } }));
+  await cluster.pass(55 * MINUTE_MS);
+  await cluster.ok("restore data --test --node host-b --detach");
+  await cluster.pass(5 * MINUTE_MS);
+  assert.deepEqual(numbers(cluster), [1, 2, 3, 4]);
+  await report(cluster, { state: VolumeJobStatus_State.SUCCEEDED });
+  await cluster.pass(MINUTE_MS);
+  assert.deepEqual(numbers(cluster), [4]);
+});
+
+test("a recovery holds back deletions but not repairs, and a rehearsal rejects all maintenance", async (t) => {
+  const cluster = await backedUp(t);
+  const recover = (recovery: Recovery): unknown =>
+    cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, recovery })));
+  const destination = cluster.view.backupDestinations.all()[0] ?? assert.fail();
+  recover({ ...Recovery.create(), volumes: [RecoveredVolume.create({ name: "logs" })] });
+  assert.equal(whyNeeded(cluster.view, destination), "the cluster is being recovered");
+  assert.equal(whyRead(cluster.view, destination), undefined);
+  recover(Recovery.create({ rehearsal: true }));
+  for (const command of ["check", "prune", "unlock", "rm-backup disk 00000001"])
+    await cluster.fails(`destination ${command}`, /rehearsal/);
 });
 
 test("a command says that it waits for a restored state, and removes nothing after it has given up", async (t) => {
