@@ -26,17 +26,19 @@ export function testCommandRunner({ clock, engine, images }: TestCommandDeps): R
     const image = await images.provide({ ...spec, serviceId }, () => undefined, signal);
     const config = configOf({ ...spec, image: image.id }, limits, dir);
     const container = await engine.create({ name: "", owner: "build", config }, signal);
+    await using held = new AsyncDisposableStack();
+    held.defer(() => container.remove({ force: true, volumes: true }));
     let output = Buffer.alloc(0);
     const onOutput = (bytes: Buffer): void => {
       output = Buffer.concat([output, bytes]).subarray(-OUTPUT_LENGTH_MAX);
     };
     const deadline = { clock, ms: timeoutMs, what: "the command", parent: signal };
-    const failure = await withDeadline(deadline, (until) => runToEnd(container, onOutput, until))
-      .catch((error: unknown) => {
+    const failure = await withDeadline(deadline, (until) => runToEnd(container, onOutput, until)).catch(
+      (error: unknown) => {
         if (!isSwarmError(error, "DeadlineExceeded")) throw error;
         return `did not finish within its timeout of ${printDuration(timeoutMs)}`;
-      })
-      .finally(() => container.remove({ force: true, volumes: true }));
+      },
+    );
     if (failure === undefined) return;
     const end = sanitizeLine(
       output
