@@ -4,6 +4,7 @@
 export type * from "./types.ts";
 export { decompress, detectCompression, gzip, CHUNK_BYTES } from "./tar/compression.ts";
 export { collectChunks } from "./tar/chunk-gc.ts";
+export { runCommand } from "./container/run-command.ts";
 export { xattrsAt } from "./tar/layer-syscalls.ts";
 export { LayerUnpacker, type LayerRequest, type LayerResult } from "./tar/layer-unpacker.ts";
 export { removeLargeTree, removeTree } from "./tar/remove-tree.ts";

@@ -1,11 +1,10 @@
 // Runs one health check as an exec, kills it on timeout, and captures the start of its output.
 
-import type { Container } from "../../../native/index.ts";
+import { type Container, runCommand } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDuration } from "../../../proto/base/units.ts";
-import { runCommand } from "../run-command.ts";
 import type { HealthCheck } from "./config.ts";
 import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./log.ts";
 

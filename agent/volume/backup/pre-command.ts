@@ -1,12 +1,12 @@
 // Runs a schedule's command, such as a database dump, in the task that uses the volume.
 
+import { runCommand } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
-import { runCommand } from "../../container/run-command.ts";
 import type { Writer } from "../rsync/freeze.ts";
 
 const OUTPUT_CHARS_MAX = 300;

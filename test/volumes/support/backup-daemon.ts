@@ -20,6 +20,8 @@ export interface DaemonJob extends Pick<VolumeJob, "volume" | "work"> {
 const { repository, resticPath: path, stateDir, volume, work } = JSON.parse(process.argv[2] ?? "") as DaemonJob;
 const restic = new Restic({ dir: join(stateDir, "restic"), environment: {}, clock, random, path });
 const volumes = await openVolumes(join(stateDir, "volumes"));
+// Only a volume that is in use is copied first.
+if (work?.$case === "backup") volumes.keep({ containerId: "c1", task: "db.1", volumes: [volume], hasEnded: false });
 const jobs = await backupJobs({ volumes, containers: () => [], clock, restic: () => Promise.resolve(restic) });
 await jobs[work?.$case === "backup" ? "backup" : "restore"].run({
   ...testJobRun({ volume, work }, { repository }),

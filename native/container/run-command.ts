@@ -1,7 +1,7 @@
 // Runs a command to its end in a container, with the container's user and environment.
 
-import type { Container } from "../../native/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
+import type { Container } from "../types.ts";
 
 const SIGKILL = 9;
 
