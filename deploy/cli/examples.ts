@@ -73,7 +73,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "node add": [
     [
       "Install tsswarm on a host and join it as a worker",
-      "tsswarm node add root@10.0.0.2 --package tsswarm_0.3.0_amd64.deb",
+      "tsswarm node add root@10.0.0.2 --package tsswarm_0.4.0_amd64.deb",
     ],
     [
       "Add a manager that already has tsswarm",
