@@ -61,7 +61,7 @@ export function isMadeFrom(origin: string, backup: { readonly node: string; read
 }
 
 export function shortHash(text: string): string {
-  return sha256Hex(Buffer.from(text)).slice(0, 8);
+  return sha256Hex(text).slice(0, 8);
 }
 
 function originText(kind: "new" | "restored", { hostname, nodeId }: NormalizedVolumeCopy, atMs: UnixMs): string {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { expiredBackups } from "../../../../../manager/volumes/backups/retention.ts";
 import type { BackupRetention } from "../../../../../proto/gen/backup-specs.ts";
-import { BackupState } from "../../../../../proto/gen/backups.ts";
+import { BackupState, ScheduleState } from "../../../../../proto/gen/backups.ts";
 import { FEATURES, features } from "../../../../../proto/model/features.ts";
 import type { StoredBackup } from "../../../../../proto/model/volume/repository.ts";
 import type { BackupCluster } from "../../../../support/backup-cluster.ts";
@@ -22,11 +22,8 @@ function backup(time: string, changes: Partial<StoredBackup> = {}): StoredBackup
 }
 
 function kept(backups: readonly StoredBackup[], keep: Partial<BackupRetention>, zone?: string): readonly string[] {
-  const state = BackupState.create({
-    volume: "db",
-    origin: "o1",
-    schedules: [{ id: "s1", schedule: schedule("@daily", keep, zone) }],
-  });
+  const schedules = [{ ...ScheduleState.create({ id: "s1" }), schedule: schedule("@daily", keep, zone) }];
+  const state = { ...BackupState.create({ volume: "db", origin: "o1" }), schedules };
   const expired = expiredBackups(backups, {
     state,
     repository: { series: "own" },
