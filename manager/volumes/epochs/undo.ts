@@ -36,7 +36,8 @@ export function undoActivation(
   { copy, previous }: { readonly copy: NormalizedVolumeCopy; readonly previous: NormalizedVolumeCopy | undefined },
 ): void {
   if (previous !== undefined && isIntact(tx, previous)) {
-    activateCopy(tx, previous, { services: copy.homeOf, replaces: [copy], now: tx.atMs });
+    // Its data is still current, so its backups continue their series.
+    activateCopy(tx, { ...previous, stale: false }, { services: copy.homeOf, replaces: [copy], now: tx.atMs });
     if (!copy.reported) tx.volumes.remove(copy.id);
     // A volume that only has the same name must not be retired.
     else if (copy.disk === undefined) tx.volumes.update({ ...copy, homeOf: [], activation: undefined, hasData: false });

@@ -22,9 +22,11 @@ export function cancelFailover(tx: WriteTx, replica: NormalizedVolumeCopy): void
     throw preconditionError(
       `the failover of volume ${replica.name} cannot be cancelled: tasks may already have written on ${hostOf(tx, replica)}`,
     );
-  // No copy is retired before its successor is active, so the old home still has its mark.
+  // No copy is retired before its successor is active, so the old home still has its mark. An earlier home may
+  // have one too, but is behind the replicas.
+  const newest = Math.max(...[replica, ...relativesOf(tx, replica)].map(({ disk }) => disk?.epoch ?? 0));
   const [home] = relativesOf(tx, replica)
-    .filter((copy) => copy.retirement !== undefined && !isReplica(copy))
+    .filter((copy) => copy.retirement !== undefined && !isReplica(copy) && epochOf(copy) >= newest)
     .sort((a, b) => epochOf(b) - epochOf(a));
   for (const copy of copies)
     undoActivation(tx, { copy, previous: relativesOf(tx, copy).find(({ nodeId }) => nodeId === home?.nodeId) });

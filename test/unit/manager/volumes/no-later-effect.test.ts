@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { findDeployment } from "../../../../manager/control/stack/watch.ts";
+import { originOf } from "../../../../manager/volumes/origin.ts";
+import { defined } from "../../../../proto/base/assert.ts";
 import { BackupSchedules } from "../../../../proto/gen/backup-specs.ts";
 import { type Deployment, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
@@ -124,6 +126,33 @@ test("a cancelled failover loses to the old home even if the node had promoted t
   await cluster.ok("cancel data");
   await recover(cluster);
   assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);
+});
+
+test("a cancelled failover continues the old home's backup series", async (t) => {
+  const cluster = await database(t);
+  const origin = (): string => originOf(defined(cluster.view.volumes.get("a.data"), "the home"));
+  const before = origin();
+  cluster.lose("a");
+  cluster.silent.add("b");
+  await cluster.ok("failover data --force --detach");
+  await cluster.ok("cancel data");
+  await recover(cluster);
+  assert.equal(origin(), before);
+});
+
+test("cancelling the failover of a removed home does not revive an earlier home", async (t) => {
+  const cluster = await database(t);
+  cluster.lose("a");
+  await cluster.ok("failover data --force --detach");
+  await cluster.pass(120_000);
+  cluster.removeNode("b");
+  cluster.silent.add("c");
+  await cluster.ok("failover data --force --detach");
+  await cluster.pass();
+  await cluster.ok("cancel data");
+  assert.deepEqual(cluster.view.volumes.get("c.data")?.homeOf, ["db"]);
+  await recover(cluster);
+  assert.ok(cluster.running("db").every(({ nodeId }) => nodeId !== "a"));
 });
 
 for (const loss of ["lose", "removeNode"] as const)
