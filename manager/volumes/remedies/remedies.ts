@@ -36,16 +36,17 @@ interface Situation {
 /** Returns the remedies that apply, the least destructive first. */
 export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: Situation = {}): readonly Remedy[] {
   const { isDraining = false, service, startsEmpty = false } = situation;
+  const isUsable = (each: NormalizedVolumeCopy): boolean => (whyLost(tx, each) ?? whyBlocked(tx, each)) === undefined;
+  // The data is safe elsewhere, and this copy is only in the way.
+  if (!isHome(copy) && !isUsable(copy) && relativesOf(tx, copy).some(isUsable))
+    return [...choices(tx, [copy]), removal(tx, copy)];
   const nodes = nodesFor(tx, copy, service);
   const fit = tx.volumes.byName(copy.name).filter(({ nodeId }) => nodes.some(({ id }) => id === nodeId));
-  const isUsable = (each: NormalizedVolumeCopy): boolean => (whyLost(tx, each) ?? whyBlocked(tx, each)) === undefined;
   if (isUsable(copy)) {
     const others = fit.filter(({ id }) => id !== copy.id);
     const harmless = isDraining ? [draining(tx, copy)] : withoutLoss(tx, copy, nodes);
     return [...harmless, ...choices(tx, others), ...leavingBehind(tx, service)];
   }
-  // The data is safe elsewhere, and this copy is only in the way.
-  if (!isHome(copy) && relativesOf(tx, copy).some(isUsable)) return [...choices(tx, [copy]), removal(tx, copy)];
   const rejoined = choices(tx, [rejoinedCopyOf(tx, copy) ?? []].flat());
   return [
     ...(rejoined.length > 0 ? rejoined : waiting(tx, copy)),
