@@ -13,6 +13,7 @@ import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
+import { unconfirmedCopies } from "../../volumes/epochs/conflicts.ts";
 import { followKeptTasks } from "./homes.ts";
 import { isTerminated, wasAssigned } from "../slots.ts";
 
@@ -110,6 +111,10 @@ function endHold(tx: WriteTx, hold: RestoreHold, limit: number): boolean {
   for (const { id } of kept) {
     if (!tx.fits(limit, [{ id }])) return false;
     tx.tasks.remove(id);
+  }
+  for (const copy of down.flatMap((node) => unconfirmedCopies(tx, node))) {
+    if (!tx.fits(limit, [copy])) return false;
+    tx.volumes.update(copy);
   }
   const ended = tx.clusters.all().map((cluster) => ({ ...cluster, restore: undefined }));
   if (!tx.fits(limit, ended)) return false;

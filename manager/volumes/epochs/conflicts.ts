@@ -47,12 +47,26 @@ export function withConflict(tx: ReadTx, node: NormalizedNode, copy: NormalizedV
     const isUnforeseen = node.volumesUnreported || (isNewer && joinedAfter(node, epoch));
     return isUnforeseen ? { ...copy, stale: false, inConflict: homes.length > 0 } : copy;
   }
-  if (!node.volumesUnreported || known.hasData || known.stale) return copy;
+  if (!node.volumesUnreported || known.retirement !== undefined) return copy;
+  if (known.reported && (known.hasData || known.stale)) return copy;
   const couldHaveMoved = (home: NormalizedVolumeCopy): boolean =>
+    known.stale ||
     servicesOn(tx, home).every(
       (each) => homedMounts(each).length > 0 && meetsPlacement(node, each.spec.task.placement),
     );
-  return homes.some(couldHaveMoved) ? { ...copy, inConflict: true } : copy;
+  return homes.some(couldHaveMoved) ? { ...copy, stale: false, inConflict: true } : copy;
+}
+
+/**
+ * Returns the records to write when the hold ends without the node's tasks. Only they show whether a service has switched
+ * to a copy without an epoch, so its data counts as unknown when the node reports it.
+ */
+export function unconfirmedCopies(tx: ReadTx, node: NormalizedNode): readonly NormalizedVolumeCopy[] {
+  return tx.volumes
+    .byNode(node.id)
+    .filter((copy) => copy.reported && !isHome(copy) && epochOf(copy) === 0 && copy.retirement === undefined)
+    .filter(({ name, shared }) => !shared && tx.volumes.byName(name).some(isHome))
+    .map((copy) => ({ ...copy, reported: false }));
 }
 
 /** The copies that may be newer than the home. */

@@ -8,6 +8,7 @@ import { statusOf } from "../../../../../manager/control/volumes/status.ts";
 import { copyOn } from "../../../../../manager/volumes/copies.ts";
 import { activateCopy } from "../../../../../manager/volumes/epochs/activate.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
+import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { Mount } from "../../../../../proto/gen/specs.ts";
 import { LEFT_MESSAGE } from "../../../../../proto/model/monitoring/conditions.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -165,6 +166,31 @@ test("the task waits for a choice if the new copy has no epoch, or the constrain
     assert.deepEqual([cluster.first("db").nodeId, status(cluster, "b.data")], ["a", "stale"]);
   }
 });
+
+for (const stale of [true, false])
+  for (const isLate of [true, false])
+    test(`a known plain copy is in conflict only if its node missed the hold (stale: ${stale}, missed: ${isLate})`, async () => {
+      const backup = running(MOUNTS.plain);
+      backup.addCopy("data", "b", { stale });
+      backup.setDisk("b.data", {});
+      const cluster = await restoreState({ backup, later: backup });
+      cluster.lose("b");
+      const restore = RestoreHold.create({ applying: true, unreportedNodeIds: isLate ? ["b"] : [] });
+      cluster.commit((tx) => tx.clusters.update({ ...defined(tx.clusters.all()[0], "the cluster"), restore }));
+      cluster.silent.clear();
+      settle(cluster);
+      assert.deepEqual([cluster.first("db").nodeId, alertOf(cluster)], ["a", ""]);
+      cluster.bringBack("b");
+      settle(cluster);
+      assert.deepEqual([status(cluster, "b.data"), alertOf(cluster) !== ""], [isLate ? "diverged" : "stale", isLate]);
+      if (!isLate) return;
+      cluster.report(cluster.first("db"), TaskState.FAILED);
+      settle(cluster);
+      assert.match(cluster.reasonOf("db"), /^volume data has data on host-a, host-b/);
+      cluster.use("data", "b");
+      settle(cluster);
+      assert.deepEqual([cluster.first("db").nodeId, alertOf(cluster)], ["b", ""]);
+    });
 
 test("a newer copy on a node that the restored state lacks raises an alert when the node joins", async () => {
   const cluster = await restoreState({ backup: running(MOUNTS.plain), later: restoredOnB(MOUNTS.plain) });
