@@ -136,6 +136,9 @@ export async function endBackupWork(draft: Store): Promise<void> {
   for (const test of draft.view().restoreTests.all()) await draft.update((tx) => cancelTest(tx, test, error));
   for (const restore of draft.view().volumeRestores.all().filter(isRestoring))
     await draft.update((tx) => endRestore(tx, restore, { error, now: tx.atMs }));
+  // A group that was half restored may have been completed since, so it must hold back no task.
+  for (const restore of draft.view().volumeRestores.all())
+    if (restore.groupId !== "") await draft.update((tx) => tx.volumeRestores.update({ ...restore, groupId: "" }));
   for (const state of draft.view().backupStates.all())
     await draft.update((tx) => {
       removeJobsOf(tx, state.id);

@@ -3,7 +3,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
-import type { BackupDestination } from "../../proto/gen/backups.ts";
+import type { BackupDestination, MissingImage } from "../../proto/gen/backups.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import { type BackupImagesDeps, type IncludedImages, withBackupImages } from "../images/backup.ts";
@@ -26,6 +26,7 @@ export interface StateBackupDeps {
 export interface StateBackup {
   readonly snapshotId: string;
   readonly sizeBytes: number;
+  readonly missingImages: readonly MissingImage[];
   readonly warnings: readonly string[];
 }
 
@@ -44,7 +45,7 @@ export async function backUpClusterState(
       `destination ${name} has no passphrase: set it with 'tsswarm volume destination update'`,
     );
   const self = store.view().nodes.get(deps.nodeId);
-  const save = async ({ exported, warnings }: IncludedImages): Promise<StateBackup> => {
+  const save = async ({ exported, missingImages, warnings }: IncludedImages): Promise<StateBackup> => {
     const header = {
       clusterId: cluster.id,
       index: store.version,
@@ -59,15 +60,20 @@ export async function backUpClusterState(
       imagesDir: exported?.dir,
     };
     const { id, sizeBytes } = await deps.repositories.storeState(repository, state, signal);
-    return { snapshotId: id, sizeBytes, warnings };
+    return { snapshotId: id, sizeBytes, missingImages, warnings };
   };
-  if (deps.images === undefined) return save({ warnings: [] });
-  const ref =
-    store
-      .view()
-      .backupStates.byVolume("")
-      .find(({ destinationName }) => destinationName === name)?.snapshotId ?? "";
-  const previous =
-    ref === "" ? undefined : () => openBackupImages(deps.repositories, { repository, passphrase, ref }, signal);
-  return withBackupImages(deps.images, { use: save, previous }, signal);
+  if (deps.images === undefined) return save({ missingImages: [], warnings: [] });
+  const previous = store
+    .view()
+    .backupStates.byVolume("")
+    .find(({ destinationName }) => destinationName === name);
+  return withBackupImages(
+    deps.images,
+    {
+      use: save,
+      previous,
+      open: (ref) => openBackupImages(deps.repositories, { repository, passphrase, ref }, signal),
+    },
+    signal,
+  );
 }

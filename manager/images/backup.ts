@@ -2,11 +2,13 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { shortList } from "../../proto/base/short-list.ts";
+import type { BackupState, MissingImage } from "../../proto/gen/backups.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 import type { BackupImage, BackupSource, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import { repositoryOfImage, tagOfImage } from "../../proto/model/image/reference.ts";
 import { imageDigestOf, imageWithDigest } from "../../proto/model/image/service-image.ts";
+import { shortBackupId } from "../../proto/model/volume/backup-health.ts";
 import { imageNeeds } from "../store/image-needs.ts";
 import { localNames } from "./names.ts";
 import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
@@ -19,13 +21,15 @@ export interface BackupImagesDeps extends TransferDeps {
 
 export interface IncludedImages {
   readonly exported?: Pick<ExportedImages, "catalog" | "dir">;
+  readonly missingImages: readonly MissingImage[];
   readonly warnings: readonly string[];
 }
 
 export interface ImagesRequest<T> {
   readonly use: (included: IncludedImages) => Promise<T>;
-  /** Opens the destination's latest backup of the state. */
-  readonly previous?: (() => Promise<BackupSource | undefined>) | undefined;
+  /** The destination's latest backup of the state. */
+  readonly previous: Pick<BackupState, "missingImages" | "snapshotId"> | undefined;
+  readonly open: (backupId: string) => Promise<BackupSource | undefined>;
 }
 
 /** Bounds the warnings, which are stored. */
@@ -35,31 +39,45 @@ const PROBLEMS_MAX = 8;
 /** The state that `use` saves before it first waits is the one that the warnings describe. */
 export async function withBackupImages<T>(
   deps: BackupImagesDeps,
-  { previous, use }: ImagesRequest<T>,
+  { open, previous, use }: ImagesRequest<T>,
   signal: AbortSignal,
 ): Promise<T> {
   await awaitReports(deps, signal);
   const unfetched = new Map<string, string>();
   for (const image of await lackedByLeader(deps, signal))
     unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
-  // The last copy of an image that no node provides must not expire with the previous backup.
-  const only = [...unfetched].filter(([, why]) => why !== "").map(([digest]) => digest);
-  try {
-    const source = only.length === 0 ? undefined : await previous?.();
-    if (source !== undefined) await Array.fromAsync(deps.exporter.restore({ ...source, only }, signal));
-  } catch (error) {
-    signal.throwIfAborted();
-    // The warnings name the images that are still missing.
-    if (!isSwarmError(error)) throw error;
-  }
+  const unprovided = [...unfetched].filter(([, why]) => why !== "").map(([digest]) => digest);
+  for (const [id, wanted] of Map.groupBy(lastCopies(previous, unprovided), ({ backupId }) => backupId))
+    try {
+      const source = await open(id);
+      const only = wanted.map(({ digest }) => digest);
+      if (source !== undefined) await Array.fromAsync(deps.exporter.restore({ ...source, only }, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      // The warnings name the images that are still missing, and the next backup tries again.
+      if (!isSwarmError(error)) throw error;
+    }
   const images = localImages(deps);
-  if (images.length === 0) return use({ warnings: unpinnedWarnings(deps) });
-  return deps.exporter.export(
-    images,
-    (exported) =>
-      use({ exported, warnings: [...warningsOf(deps, { images, exported, unfetched }), ...unpinnedWarnings(deps)] }),
-    signal,
-  );
+  if (images.length === 0) return use({ missingImages: [], warnings: unpinnedWarnings(deps) });
+  const include = (exported: ExportedImages): Promise<T> => {
+    const missing = images
+      .map(({ digest }) => digest)
+      .filter((digest) => exported.failures.has(digest) || missingInUse(deps, exported, digest).length > 0);
+    const missingImages = lastCopies(previous, missing);
+    const kept = [...new Set(missingImages.map(({ backupId }) => shortBackupId(backupId)))];
+    const warnings = [...warningsOf(deps, { images, exported, unfetched }), ...unpinnedWarnings(deps)];
+    if (kept.length > 0)
+      warnings.push(`backups that may have the missing images are kept: ${shortList(kept, PROBLEMS_MAX)}`);
+    return use({ exported, missingImages, warnings });
+  };
+  return deps.exporter.export(images, include, signal);
+}
+
+/** Names, for each image, the newest backup that is not known to lack it. */
+function lastCopies(previous: ImagesRequest<unknown>["previous"], digests: readonly string[]): readonly MissingImage[] {
+  if (previous === undefined || previous.snapshotId === "") return [];
+  const { missingImages, snapshotId: backupId } = previous;
+  return digests.map((digest) => missingImages.find((each) => each.digest === digest) ?? { digest, backupId });
 }
 
 function localImages(deps: TransferDeps): readonly BackupImage[] {

@@ -43,7 +43,7 @@ export function isAwaited({ state }: RecoveredVolume): boolean {
   return state === State.PENDING || state === State.FAILED;
 }
 
-/** Whether the volume's scheduled backups must not start. */
+/** Whether the volume's scheduled backups and restore tests must not start. */
 export function pausesBackups(view: View, name: string): boolean {
   return isRehearsal(view) || recoveryOf(view)?.volumes.some((each) => each.name === name && isAwaited(each)) === true;
 }

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { digestHex } from "../../agent/image/image-config.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { imageWithDigest } from "../../proto/model/image/service-image.ts";
@@ -88,4 +89,22 @@ test("a damaged copy is not backed up", async () => {
   const { failures } = await store.export(images, (done) => Promise.resolve(done), signal);
   assert.match(failures.get(digest) ?? "", /damaged/);
   assertClean(dir);
+});
+
+test("the backup with an image's last copy is remembered until it can be read", async () => {
+  const cluster = await ImageCluster.open("m1", "m2");
+  const app = await cluster.build("m2", { image: "app:1" });
+  await cluster.deploy(app);
+  const first = await cluster.backUp();
+  await cluster.on("m1").remove(app.imageDigest, { force: true }, signal);
+  await cluster.setDown("m2", true);
+  let reads = 0;
+  const read = (digest: string): AsyncIterable<Uint8Array> => {
+    if (++reads <= 2) throw new SwarmError("Unavailable", "no route");
+    return first.read(digest);
+  };
+  const third = await cluster.backUp(await cluster.backUp({ ...first, read }));
+  assert.deepEqual(third.missingImages, [{ digest: app.imageDigest, backupId: first.dir }]);
+  const { missingImages, warnings } = await cluster.backUp(third);
+  assert.deepEqual([missingImages, warnings], [[], first.warnings]);
 });

@@ -6,7 +6,7 @@ import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { beginRestore } from "../../volumes/backups/begin-restore.ts";
-import { activeRestoreOf, endRestore } from "../../volumes/backups/restores.ts";
+import { activeRestoreOf, endRestore, groupOf } from "../../volumes/backups/restores.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { chooseBackup, requireChosen } from "./choose.ts";
 import type { BackupDeps } from "./types.ts";
@@ -49,6 +49,14 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
     checkVolumeName(volume);
     const restore = activeRestoreOf(tx, volume);
     if (restore === undefined) throw new SwarmError("NotFound", `volume ${volume} is not being restored`);
+    const sibling = groupOf(tx, restore).find(
+      (each) => each.id !== restore.id && (each.phase === Phase.INSTALLING || each.phase === Phase.COMPLETE),
+    );
+    if (sibling !== undefined && restore.error === "")
+      throw new SwarmError(
+        "FailedPrecondition",
+        `it is too late to cancel: volume ${sibling.volume} of the same task may already be replaced`,
+      );
     const error = restore.error || "it was cancelled";
     if (restore.phase === Phase.DOWNLOADING) endRestore(tx, restore, { error, now: tx.atMs });
     else tx.volumeRestores.update({ ...restore, error });

@@ -71,6 +71,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     meta,
     error: progressText,
     cleanupError: progressText,
+    missingImages: () => [],
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
     schedules: each(maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs"], { schedule: backupSchedule })),

@@ -11,6 +11,9 @@ import { failureOf, stallsAtMs } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
 import { type Replacement, type RestoreStep, groupOf, jobOf, tasksInTheWay, whyNotReplaceable } from "./restores.ts";
 
+/** How long a node may take to report that it has begun the next download. */
+const START_MS = 5 * 60_000;
+
 export function checkDownload(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): RestoreStep | "ready" {
   const own = checkOwn(tx, restore, now);
   if (typeof own === "object") return own;
@@ -26,11 +29,10 @@ function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): Re
   const job = jobOf(tx, restore, "restore");
   if (job === undefined) return { error: "it was interrupted: run it again" };
   const waiting = whyNotInstalling(tx, restore);
-  // A download that is done cannot stall, and one that waits for its turn is limited by those before it.
-  const mayStall = !hasSucceeded(job) && !isQueued(tx, job);
-  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, mayStall ? now : 0);
+  const untilMs = deadlineOf(tx, job);
+  const error = reservationFailure(tx, restore) ?? failureOf(tx, job, now < untilMs ? 0 : now);
   if (error !== undefined) return { error };
-  if (!hasSucceeded(job)) return mayStall ? stallsAtMs(job) : Infinity;
+  if (!hasSucceeded(job)) return untilMs;
   const [task] = stop ? [] : tasksInTheWay(tx, restore);
   const refusal = task === undefined ? whyNotReplaceable(tx, restore) : `task ${taskName(task)} uses volume ${volume}`;
   if (refusal !== undefined) return { error: refusal };
@@ -38,10 +40,17 @@ function checkOwn(tx: ReadTx, restore: NormalizedVolumeRestore, now: UnixMs): Re
   return now < stallsAtMs(job) ? stallsAtMs(job) : { error: `it timed out because ${waiting}` };
 }
 
-function isQueued(tx: ReadTx, { nodeId, status }: NormalizedVolumeJob): boolean {
+/** A download that is done cannot stall, and one that waits for its turn is limited by those before it. */
+function deadlineOf(tx: ReadTx, job: NormalizedVolumeJob): UnixMs {
   const { PENDING, RUNNING } = VolumeJobStatus_State;
-  const downloads = tx.volumeJobs.byNode(nodeId).filter(({ work }) => work?.$case === "restore");
-  return status.state === PENDING && downloads.some((each) => each.status.state === RUNNING);
+  if (hasSucceeded(job)) return Infinity;
+  if (job.status.state !== PENDING) return stallsAtMs(job);
+  const downloads = tx.volumeJobs.byNode(job.nodeId).filter(({ work }) => work?.$case === "restore");
+  if (downloads.some(({ status }) => status.state === RUNNING)) return Infinity;
+  // A restore that has ended has no job.
+  const restores = tx.volumeRestores.all().filter(({ nodeId }) => nodeId === job.nodeId);
+  const changes = [...downloads.map(({ status }) => status.changedAtMs), ...restores.map(({ phaseAtMs }) => phaseAtMs)];
+  return Math.max(stallsAtMs(job), Math.max(...changes) + START_MS);
 }
 
 /** What a downloaded restore still waits for. */

@@ -15,7 +15,15 @@ import { WITHDRAWN, withdrawActivation } from "../epochs/withdraw.ts";
 import { checkDownload } from "./restore-download.ts";
 import { type Installation, beginInstall, install } from "./restore-install.ts";
 import { reserve, unreservedNodes } from "./restore-reservations.ts";
-import { type RestoreStep, abandonedCopy, endRestore, isRestoring } from "./restores.ts";
+import {
+  type RestoreStep,
+  abandonedCopy,
+  endRestore,
+  failedInGroups,
+  groupOf,
+  isLeftBehind,
+  isRestoring,
+} from "./restores.ts";
 
 /** How long an ended restore is stored. */
 const ENDED_MS = 3_600_000;
@@ -79,7 +87,13 @@ function writesOf(tx: WriteTx, restore: NormalizedVolumeRestore, now: UnixMs): r
   const node = tx.nodes.get(nodeId);
   const copy = node === undefined ? abandonedCopy(tx, restore) : copyOn(tx, node, volume);
   const activation = copy === undefined ? [] : activationWrites(tx, copy, { stagedId: id, services, now });
-  return [restore, ...tx.volumeJobs.byOwner(id), ...unreservedNodes(tx, restore), ...activation];
+  return [
+    restore,
+    ...failedInGroups(tx, volume),
+    ...tx.volumeJobs.byOwner(id),
+    ...unreservedNodes(tx, restore),
+    ...activation,
+  ];
 }
 
 function advance(tx: WriteTx, installation: Installation): UnixMs {
@@ -91,6 +105,7 @@ function advance(tx: WriteTx, installation: Installation): UnixMs {
     return now;
   }
   if (now < restore.phaseAtMs + ENDED_MS) return restore.phaseAtMs + ENDED_MS;
+  if (groupOf(tx, restore).some((each) => isLeftBehind(tx, each))) return Infinity;
   // A command that restores many volumes reads the results one after another.
   const earlierOnes = tx.volumeRestores.all().filter(({ meta }) => meta.createdAtMs <= restore.meta.createdAtMs);
   if (earlierOnes.some(isRestoring)) return Infinity;

@@ -4,6 +4,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -40,14 +41,31 @@ export function groupOf(tx: ReadTx, restore: NormalizedVolumeRestore): readonly 
     : tx.volumeRestores.all().filter((each) => each.groupId === restore.groupId);
 }
 
+/** Whether the restore failed although another of its group replaced a volume, which still exists. */
+export function isLeftBehind(tx: ReadTx, restore: NormalizedVolumeRestore): boolean {
+  const hasEffect = ({ epoch, phase, volume }: VolumeRestore): boolean =>
+    phase === Phase.COMPLETE &&
+    tx.volumes.byName(volume).some(({ activation, disk }) => (activation?.epoch ?? disk?.epoch ?? 0) >= epoch);
+  return restore.phase === Phase.FAILED && groupOf(tx, restore).some(hasEffect);
+}
+
+/** The volume's failed restores that a successful one makes up for. */
+export function failedInGroups(tx: ReadTx, volume: string): readonly NormalizedVolumeRestore[] {
+  return tx.volumeRestores.byVolume(volume).filter(({ groupId, phase }) => phase === Phase.FAILED && groupId !== "");
+}
+
 /** Says why no task with these volumes may start now. */
 export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0) return undefined;
-  const restore = task.spec.container.mounts
+  const restores = task.spec.container.mounts
     .filter((mount) => storageKindOf(mount) === "local")
-    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
-    .find(isRestoring);
-  return restore && `it is waiting for the restore of volume ${restore.volume} on ${restore.hostname}`;
+    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)));
+  const active = restores.find(isRestoring);
+  if (active !== undefined) return `it is waiting for the restore of volume ${active.volume} on ${active.hostname}`;
+  const [failed] = restores.filter((each) => isLeftBehind(tx, each)).sort((a, b) => b.phaseAtMs - a.phaseAtMs);
+  if (failed === undefined) return undefined;
+  const { destinationName, snapshotId, volume } = failed;
+  return `only some of its volumes were restored: run "tsswarm volume restore ${volume} --from ${destinationName} --backup ${shortBackupId(snapshotId)} --overwrite --stop"`;
 }
 
 /** Ends the restore, as failed if there is an error. The node then deletes a staged copy that was not installed. */
@@ -57,6 +75,8 @@ export function endRestore(
   { error, now }: { readonly error: string; readonly now: UnixMs },
 ): void {
   removeJobsOf(tx, restore.id);
+  if (error === "")
+    for (const each of failedInGroups(tx, restore.volume)) tx.volumeRestores.update({ ...each, groupId: "" });
   tx.volumeRestores.update({ ...restore, phase: error === "" ? Phase.COMPLETE : Phase.FAILED, phaseAtMs: now, error });
 }
 

@@ -11,7 +11,8 @@ import {
 import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
 import { STATE_ORIGIN } from "../origin.ts";
 
-export type BackupResult = Pick<BackupState, "sizeBytes" | "snapshotId" | "warnings">;
+export type BackupResult = Pick<BackupState, "sizeBytes" | "snapshotId" | "warnings"> &
+  Partial<Pick<BackupState, "missingImages">>;
 
 export const IDLE: Pick<BackupState, "manual" | "run" | "startedAtMs"> = {
   startedAtMs: 0,

@@ -23,8 +23,12 @@ export function awaitedRecovery(tx: ReadTx, task: NormalizedTask): RecoveryWait 
   }
   const awaited = recoveryOf(tx)?.volumes.filter((each) => isAwaited(each) && needs(tx, task, each)) ?? [];
   const failed = awaited.find(({ state }) => state === State.FAILED);
+  // Viewers read a task's error, and the volume's message may quote a node's.
   if (failed !== undefined)
-    return { reason: `volume ${failed.name} was not recovered: ${failed.message}`, needsOperator: true };
+    return {
+      reason: `volume ${failed.name} was not recovered: "tsswarm system recover" tries again or says why`,
+      needsOperator: true,
+    };
   return awaited[0] && { reason: `it is waiting for the recovery of volume ${awaited[0].name}`, needsOperator: false };
 }
 

@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
-import { isRecovering, isRehearsal } from "../../../proto/model/recovery.ts";
+import { pausesBackups } from "../../../proto/model/recovery.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { NormalizedRestoreTest } from "../../../proto/model/volume/objects.ts";
 import { type NewId, type Pass, earlier } from "../../pass.ts";
@@ -113,7 +113,7 @@ function startIfDue(step: Step, test: NormalizedRestoreTest, spec: RestoreTestSp
 
 /** A test waits for a backup that is in progress, and for the first scheduled one, which has its own alerts. */
 function mustWait(tx: ReadTx, test: NormalizedRestoreTest): boolean {
-  if (restoreHoldOf(tx) !== undefined || isRecovering(tx) || isRehearsal(tx)) return true;
+  if (restoreHoldOf(tx) !== undefined || pausesBackups(tx, test.volume)) return true;
   const state = backupStateOf(tx, test);
   if (state !== undefined && (isRunning(state) || (state.snapshotId === "" && state.dueAtMs !== 0))) return true;
   // Placing the test reads all tasks, so the usual outcome is checked first.

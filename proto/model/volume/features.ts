@@ -63,6 +63,7 @@ const BACKUP_SERIES: Feature = {
     ...["BackupState.schedules", "BackupState.run?", "BackupState.origin", "BackupState.earlier?"],
     ...["BackupState.needsListing", "BackupState.legacyScheduleIds", "BackupState.endedAtMs"],
     ...["BackupState.isNeglected", "Volume.origin?", "Volume.restoredFrom?", "Volume.createdAtMs?"],
+    "BackupState.missingImages",
   ],
   otherwise: "store",
 };

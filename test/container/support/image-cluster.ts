@@ -25,7 +25,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 import { load, openStore, scratch, signal } from "./image-archives.ts";
 import { dockerArchive, layerOf } from "./image-recipes.ts";
 
-export interface Backup extends BackupSource {
+export interface Backup extends BackupSource, Pick<IncludedImages, "missingImages"> {
   readonly dir: string;
   readonly warnings: readonly string[];
 }
@@ -40,6 +40,7 @@ export class ImageCluster {
   readonly #nodes = new Map<string, ImageStore>();
   #sources = new ImageSources({ store: this.store });
   #names = new NameInheritance({ store: this.store, sources: this.#sources });
+  readonly #backups = new Map<string, Backup>();
   #count = 0;
 
   static async open(...ids: readonly string[]): Promise<ImageCluster> {
@@ -121,17 +122,24 @@ export class ImageCluster {
         this.#receive(nodeId, kind?.$case === "image" ? kind.value : assert.fail()),
     };
     const dir = scratch();
-    const use = ({ exported, warnings }: IncludedImages): Promise<Backup> => {
+    const use = ({ exported, missingImages, warnings }: IncludedImages): Promise<Backup> => {
       if (exported !== undefined) cpSync(exported.dir, dir, { recursive: true });
       return Promise.resolve({
         dir,
         warnings,
+        missingImages,
         catalog: exported?.catalog ?? "",
         read: (digest) => createReadStream(`${dir}/${digestHex(digest)}`),
       });
     };
     const deps = { store: this.store, sources: this.#sources, streams, clock, nodeId: "m1", exporter: this.on("m1") };
-    return withBackupImages(deps, { use, previous: () => Promise.resolve(previous) }, signal);
+    if (previous !== undefined) this.#backups.set(previous.dir, previous);
+    const open = (id: string): Promise<Backup | undefined> => Promise.resolve(this.#backups.get(id));
+    return withBackupImages(
+      deps,
+      { use, open, previous: previous && { ...previous, snapshotId: previous.dir } },
+      signal,
+    );
   }
 
   #running(): readonly string[] {

@@ -27,7 +27,7 @@ export async function checkRepository(work: Maintenance, readPercent: number): P
 
 async function examine(work: Maintenance, share: DataShare | undefined): Promise<RepositoryDamage | undefined> {
   const { repositories } = work;
-  // A repair deletes no data and backups depend on it, so it does not wait for a recovery that lacks a node.
+  // A repair deletes no data and backups depend on it, so it does not wait for a restored state to be applied.
   const repair = (): Promise<void> => exclusively(work, (...step) => repositories.repairIndex(...step), whyRead);
   const find = (data?: DataShare): Promise<RepositoryDamage | undefined> =>
     inTurn(work, async (repository, signal) => {

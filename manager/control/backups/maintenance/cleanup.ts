@@ -1,6 +1,6 @@
 // Applies retention, and frees the space of the backups that are gone.
 
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { schedulesIn } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
@@ -9,7 +9,8 @@ import { withListing } from "../../../volumes/backups/history.ts";
 import { expiredBackups } from "../../../volumes/backups/retention.ts";
 import { repositoryOf } from "../find.ts";
 import { outcomeOf } from "./outcome.ts";
-import { type Maintenance, busyError, changeDestination, destinationOf, exclusively } from "./turns.ts";
+import { whySpared } from "./spared.ts";
+import { type Maintenance, changeDestination, destinationOf, exclusively } from "./turns.ts";
 
 const PRUNE_INTERVAL_MS = 86_400_000;
 
@@ -26,13 +27,15 @@ export async function cleanUp(work: Maintenance, occasion: "backup" | "command" 
     .backupStates.all()
     .filter((state) => state.destinationId === destinationId)
     .filter((state) => state.needsCleanup || (occasion !== "backup" && hasRetention(state)));
+  const untilMs = clock.monotonicMs() + work.waitMs;
+  const remaining = (): Maintenance => ({ ...work, waitMs: Math.max(0, untilMs - clock.monotonicMs()) });
   const removed = new Set<string>();
   const failures: (SwarmError | undefined)[] = [];
-  for (const state of states) failures.push(await outcomeOf(applyRetention(work, state, removed), signal));
+  for (const state of states) failures.push(await outcomeOf(applyRetention(remaining(), state, removed), signal));
   const { needsPrune, prunedAtMs } = destinationOf(work);
   const isDue = needsPrune && clock.now() >= prunedAtMs + PRUNE_INTERVAL_MS && states.some(hasRetention);
   const extent = occasion === "command" ? "thorough" : "routine";
-  const pruneFailure = isDue || occasion !== "backup" ? await outcomeOf(prune(work, extent), signal) : undefined;
+  const pruneFailure = isDue || occasion !== "backup" ? await outcomeOf(prune(remaining(), extent), signal) : undefined;
   for (const [index, { id, snapshotId }] of states.entries())
     await store.update((tx) => {
       const state = tx.backupStates.get(id);
@@ -58,7 +61,10 @@ async function applyRetention(
   if ((await expiredIds(work, id)).length === 0) return;
   await exclusively(work, async (repository, signal) => {
     // A backup that is damaged but not marked would displace a good one.
-    if (repository.damage?.isPartial === true) throw busyError("no check has found out which backups are damaged");
+    if (repository.damage?.isPartial === true)
+      throw preconditionError(
+        'no check has found out which backups are damaged: run "tsswarm volume destination check"',
+      );
     if (!(await repositories.isIndexSound(repository, signal))) throw missingDataError(repository);
     // The schedules, or the volume's data, may have changed during the wait.
     const ids = await expiredIds({ ...work, signal }, id);
@@ -82,7 +88,11 @@ async function expiredIds(work: Maintenance, stateId: string): Promise<readonly 
     const state = tx.backupStates.get(stateId);
     if (state === undefined) return [];
     if (state.needsListing) tx.backupStates.update(withListing(state, backups));
-    return expiredBackups(backups, { state, repository, nowMs: clock.now() }).map(({ id }) => id);
+    // Until a newer backup of the cluster's state is recorded, the images that it lacks are unknown.
+    const lastId = volume === "" ? state.snapshotId : "";
+    return expiredBackups(backups, { state, repository, nowMs: clock.now() })
+      .filter((each) => each.id !== lastId && whySpared(tx, each) === undefined)
+      .map(({ id }) => id);
   });
 }
 

@@ -6,6 +6,7 @@ import { backupSubject, shortBackupId } from "../../../../proto/model/volume/bac
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { isRunning } from "../../../volumes/backups/runs.ts";
 import { correctLastBackups } from "./last-backups.ts";
+import { whySpared } from "./spared.ts";
 import { type Maintenance, changeDestination, exclusively, inTurn } from "./turns.ts";
 
 const REFS_MAX = 10_000;
@@ -22,7 +23,10 @@ export async function removeBackups(work: Maintenance, { force, refs }: RemoveBa
   return exclusively(work, async (repository, signal) => {
     const { backups } = await repositories.list(repository, undefined, signal);
     const chosen = (ids ??= resolve(backups, refs));
-    if (!force) checkNoneIsLast(backups, chosen);
+    if (!force) {
+      checkNoneIsLast(backups, chosen);
+      for (const backup of backups.filter(({ id }) => chosen.has(id))) checkNotSpared(work, backup);
+    }
     await changeDestination(work, { needsPrune: true });
     const left = backups.map(({ id }) => id).filter((id) => chosen.has(id));
     try {
@@ -44,6 +48,14 @@ function resolve(backups: readonly StoredBackup[], refs: readonly string[]): Rea
     return backup.id;
   };
   return new Set(refs.map(idOf));
+}
+
+function checkNotSpared({ store }: Maintenance, backup: StoredBackup): void {
+  const reason = whySpared(store.view(), backup);
+  if (reason !== undefined)
+    throw preconditionError(
+      `backup ${shortBackupId(backup.id)} is kept because ${reason}: add --force to remove it anyway`,
+    );
 }
 
 function checkNoneIsLast(backups: readonly StoredBackup[], ids: ReadonlySet<string>): void {

@@ -5,14 +5,13 @@ import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
-import { isRecovering } from "../../../../proto/model/recovery.ts";
+import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import type { NormalizedBackupDestination } from "../../../../proto/model/volume/objects.ts";
 import { REPOSITORY_BUSY, type Repositories, isRepositoryBusy } from "../../../../proto/model/volume/repository.ts";
 import type { Store } from "../../../store/store.ts";
 import type { ReadTx } from "../../../store/tx.ts";
-import { isRestoring } from "../../../volumes/backups/restores.ts";
 import { repositoryOf } from "../find.ts";
 import type { RepositoryActivity } from "./activity.ts";
 
@@ -77,7 +76,7 @@ export async function exclusively<T>(
   }
 }
 
-export function busyError(reason: string): SwarmError {
+function busyError(reason: string): SwarmError {
   return new SwarmError("Unavailable", reason, { details: REPOSITORY_BUSY });
 }
 
@@ -107,13 +106,14 @@ async function untilRestore<T>(
 
 /** Says what reads the destination's backups, or is about to. */
 export function whyNeeded(view: ReadTx, destination: NormalizedBackupDestination): string | undefined {
-  if (isRecovering(view)) return "the cluster is being recovered";
   if (restoreHoldOf(view) !== undefined) return "the cluster's restored state is not applied yet";
   return whyRead(view, destination);
 }
 
 export function whyRead(view: ReadTx, { id, name }: NormalizedBackupDestination): string | undefined {
-  const restore = view.volumeRestores.all().find((each) => each.destinationName === name && isRestoring(each));
+  const restore = view.volumeRestores
+    .all()
+    .find((each) => each.destinationName === name && each.phase === Phase.DOWNLOADING);
   if (restore !== undefined) return `volume ${restore.volume} is being restored`;
   const job = view.volumeJobs
     .all()

@@ -163,7 +163,9 @@ test("a failed restore waits for the operator, who repeats the command or restor
     await join(cluster, "x");
     cluster.broken.clear();
     await cluster.pass(DAY_MS);
-    assert.match(cluster.reasonOf("db"), /not recovered: backup 00000002 .*a pack is missing/);
+    assert.match(cluster.reasonOf("db"), /not recovered: "tsswarm system recover" tries again or says why/);
+    assert.doesNotMatch(cluster.reasonOf("db"), /a pack is missing/);
+    assert.match(recoveryOf(cluster.view)?.volumes[0]?.message ?? "", /backup 00000002 .*a pack is missing/);
     if (!isRepeated) await cluster.ok(`restore data --backup ${older}`);
     await exits(0, recover(cluster, ""));
     assert.deepEqual(restores(cluster), [`x ${isRepeated ? newer : older}`]);

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { CHECKS } from "../../../../../manager/alerts/detect.ts";
-import { whyNeeded, whyRead } from "../../../../../manager/control/backups/maintenance/turns.ts";
 import { abortable } from "../../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { RepositoryDamage } from "../../../../../proto/gen/backup-specs.ts";
@@ -185,14 +184,21 @@ test("retention waits for a restore test", async (t) => {
   assert.deepEqual(numbers(cluster), [4]);
 });
 
-test("a recovery holds back deletions but not repairs, and a rehearsal rejects all maintenance", async (t) => {
+test("a recovery spares only the volumes that it awaits, and a rehearsal rejects all maintenance", async (t) => {
   const cluster = await backedUp(t);
   const recover = (recovery: Recovery): unknown =>
     cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, recovery })));
-  const destination = cluster.view.backupDestinations.all()[0] ?? assert.fail();
-  recover({ ...Recovery.create(), volumes: [RecoveredVolume.create({ name: "logs" })] });
-  assert.equal(whyNeeded(cluster.view, destination), "the cluster is being recovered");
-  assert.equal(whyRead(cluster.view, destination), undefined);
+  const awaitVolume = (name: string): unknown => {
+    const volume = RecoveredVolume.fromPartial({ name, hostname: "gone", backup: { id: "1" } });
+    return recover({ ...Recovery.create(), volumes: [volume] });
+  };
+  awaitVolume("data");
+  await cluster.ok("destination prune");
+  await cluster.fails("destination rm-backup disk 00000001", /volume data is not recovered yet/);
+  assert.deepEqual(numbers(cluster), [1, 2, 3]);
+  awaitVolume("logs");
+  await cluster.pass(7 * DAY_MS);
+  assert.deepEqual([numbers(cluster), callsOf(cluster, "findDamage").length], [[4], 1]);
   recover(Recovery.create({ rehearsal: true }));
   for (const command of ["check", "prune", "unlock", "rm-backup disk 00000001"])
     await cluster.fails(`destination ${command}`, /rehearsal/);
@@ -234,4 +240,44 @@ test("force removes locks beside a backup that waits for one, but not beside one
   await report(cluster, { state: VolumeJobStatus_State.RUNNING, error: "locked" });
   await cluster.ok("destination unlock disk --force");
   assert.deepEqual(callsOf(cluster, "unlock"), ["unlock expired", "unlock all"]);
+});
+
+test("a restore that a lost node was installing keeps only its own backup", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.silent.add("b");
+  await cluster.ok("restore data --backup 00000001 --as copy --node host-b --detach");
+  await report(cluster, { state: VolumeJobStatus_State.SUCCEEDED });
+  cluster.lose("b");
+  await cluster.pass(HOUR_MS);
+  assert.deepEqual([numbers(cluster), callsOf(cluster, "prune").length], [[1, 4], 1]);
+});
+
+test("retention keeps the last copy of an image until a backup lacks none", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  await cluster.ok("backup --cluster-state --schedule @hourly");
+  for (let hour = 0; hour < 3; hour += 1) await cluster.pass(HOUR_MS);
+  const missingImages = [{ digest: "sha256:1", backupId: cluster.backups[0]?.id ?? "" }];
+  cluster.commit((tx) => tx.backupStates.update({ ...cluster.state(""), missingImages }));
+  await cluster.ok("backup --cluster-state --schedule @hourly --keep-last 1");
+  await cluster.ok("destination prune");
+  assert.deepEqual(numbers(cluster), [1, 3]);
+  await cluster.pass(HOUR_MS);
+  assert.deepEqual(numbers(cluster), [4]);
+});
+
+test("retention fails at once while the extent of the damage is unknown", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.damage = RepositoryDamage.create({ summary: "data is missing", isPartial: true });
+  await cluster.cli("destination check");
+  await cluster.fails("destination prune", /no check has found out/);
+  assert.deepEqual(numbers(cluster), [1, 2, 3]);
+});
+
+test("the steps of a cleanup share one deadline", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.errors.set("forget", BUSY).set("prune", BUSY);
+  const command = cluster.fails("destination prune", /locked/);
+  for (let minute = 0; minute < 50; minute += 1) await cluster.pass(MINUTE_MS);
+  await command;
+  assert.equal(callsOf(cluster, "prune").length, 1);
 });

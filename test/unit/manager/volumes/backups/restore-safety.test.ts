@@ -263,3 +263,40 @@ test("if one volume of a task cannot be downloaded, none is replaced and the tas
   await heal(cluster);
   assert.deepEqual([restored(cluster), cluster.first("shop_db").nodeId], [[], "a"]);
 });
+
+test("a task whose volumes are half restored waits until the suggested command has restored the rest", async (t) => {
+  const cluster = await twoStacks(t);
+  cluster.silent.add("a");
+  await cluster.ok("restore --stack shop --overwrite --stop -d");
+  for (const volume of ["shop_data", "shop_wal"]) await download(cluster, volume);
+  await cluster.fails("restore shop_wal --cancel", /too late to cancel: volume shop_data/);
+  cluster.containers.add("a.shop_wal");
+  cluster.silent.clear();
+  await cluster.pass();
+  await heal(cluster);
+  await cluster.pass(86_400_000);
+  assert.deepEqual([restored(cluster), cluster.running("shop_db")], [["a.shop_data"], []]);
+  await cluster.ok(/"tsswarm volume ([^"]+)"/.exec(cluster.reasonOf("shop_db"))?.[1] ?? assert.fail("no remedy"));
+  assert.deepEqual([restored(cluster), cluster.running("shop_db").length], [["a.shop_data", "a.shop_wal"], 1]);
+  await cluster.pass(86_400_000);
+  assert.deepEqual(phases(cluster), []);
+});
+
+test("a download that was queued for hours gets time to start, but not for ever", async (t) => {
+  for (const outcome of [State.SUCCEEDED, State.FAILED]) {
+    const cluster = await backedUp(t);
+    const phase = (): Phase | undefined => cluster.view.volumeRestores.byVolume("second")[0]?.phase;
+    cluster.silent.add("b");
+    for (const name of ["first", "second"]) await cluster.ok(`restore data --as ${name} --node b -d`);
+    await download(cluster, "second", State.PENDING);
+    for (let round = 0; round < 3; round += 1) {
+      await download(cluster, "first", State.RUNNING);
+      await cluster.pass(3_000_000);
+    }
+    await download(cluster, "first", outcome);
+    await cluster.pass(60_000);
+    assert.equal(phase(), Phase.DOWNLOADING);
+    for (let round = 0; round < 2; round += 1) await cluster.pass(600_000);
+    assert.equal(phase(), Phase.FAILED);
+  }
+});

@@ -10,6 +10,7 @@ import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts"
 import { visibleObject } from "../../../../../manager/users/view/visible.ts";
 import { BackupSchedule, RestoreTestSpec } from "../../../../../proto/gen/backup-specs.ts";
 import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
+import { Recovery } from "../../../../../proto/gen/recovery.ts";
 import { ContainerSpec, Mount, Mount_Type, NamespaceMode } from "../../../../../proto/gen/specs.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import type { RestoreTestWork } from "../../../../../proto/gen/volume-jobs.ts";
@@ -265,4 +266,15 @@ test("the list of backups keeps its columns, and --details adds the schedule and
   assert.match(out, /^ID +VOLUME +CREATED +SIZE +NODE +DESTINATION\n/);
   assert.match(err, /damaged \(00000003\)/);
   assert.match(await cluster.ok("backups --details"), / damaged\n.*disk +(\S+) +@daily +ok\n.*disk +\1 +manual +ok\n$/);
+});
+
+test("a recovery holds back only the tests of the volumes that it awaits", async (t) => {
+  const cluster = await backedUp(t);
+  await scheduleInService(cluster);
+  for (const name of ["shop_data", "logs"]) {
+    const recovery = Recovery.fromPartial({ volumes: [{ name, hostname: "gone", backup: { id: "1" } }] });
+    cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, recovery })));
+    await cluster.pass(DAY_MS);
+    assert.equal(cluster.view.restoreTests.all()[0]?.passed !== undefined, name === "logs");
+  }
 });
