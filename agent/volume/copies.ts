@@ -75,7 +75,7 @@ export class LocalCopies implements VolumeCopies {
   ): Promise<T | undefined> {
     if (this.#users.needsMounted(name)) return undefined;
     const needed = new AbortController();
-    const settled = Promise.withResolvers<void>();
+    const settled = Promise.withResolvers<undefined>();
     const unsubscribe = this.#users.subscribe(() => {
       if (!this.#users.needsMounted(name)) return;
       needed.abort();
@@ -89,7 +89,7 @@ export class LocalCopies implements VolumeCopies {
       return undefined;
     } finally {
       unsubscribe();
-      settled.resolve();
+      settled.resolve(undefined);
     }
   }
 

@@ -12,8 +12,8 @@ import { originFrom } from "./origin.ts";
 export function followRejoined(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
   for (const home of tx.volumes.byName(name).filter((each) => isHome(each) && hasLeft(tx, each))) {
     const copy = rejoinedCopyOf(tx, home);
-    const isIdentified = epochOf(home) > 0 || (home.createdAtMs !== undefined && copy?.createdAtMs !== undefined);
-    if (copy !== undefined && isIdentified) return withHome(tx, { ...copy, ...originFrom(home) }, home.homeOf);
+    if (copy !== undefined && areComparable(home, copy))
+      return withHome(tx, { ...copy, ...originFrom(home) }, home.homeOf);
   }
   return [];
 }
@@ -24,11 +24,16 @@ export function rejoinedCopyOf(tx: ReadTx, old: NormalizedVolumeCopy): Normalize
   if (before !== undefined && before.status.state !== NodeStatus_State.DOWN) return undefined;
   return tx.volumes.byName(old.name).find((copy) => {
     const joinedAtMs = tx.nodes.get(copy.nodeId)?.meta.createdAtMs ?? 0;
-    if (joinedAtMs <= old.meta.createdAtMs || hasLeft(tx, copy) || !copy.hasData || copy.id === old.id) return false;
+    if (joinedAtMs <= old.meta.createdAtMs || hasLeft(tx, copy) || copy.id === old.id) return false;
+    if (!copy.hasData && !areComparable(old, copy)) return false;
     if ((copy.createdAtMs ?? old.createdAtMs) !== (old.createdAtMs ?? copy.createdAtMs)) return false;
     const isSame = lineageOf(copy) === lineageOf(old) && epochOf(copy) === epochOf(old);
     return isSame && diskStateOf(copy) === diskStateOf(old) && hostOf(tx, copy) === hostOf(tx, old);
   });
+}
+
+function areComparable(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
+  return [a, b].every((copy) => epochOf(copy) > 0 || copy.createdAtMs !== undefined);
 }
 
 /** Whether the copy's node can never return under its ID. */
