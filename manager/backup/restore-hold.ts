@@ -12,6 +12,7 @@ import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { copyId, isHome, putCopies } from "../volumes/copies.ts";
+import { originFrom } from "../volumes/origin.ts";
 
 /** Drops the kept tasks of a backup that was taken during a hold. Those that still exist are reported again. */
 export async function dropEarlierHold(draft: Store): Promise<void> {
@@ -39,7 +40,7 @@ export async function inheritHomes(
   for (const copy of copies)
     await draft.update((tx) => {
       tx.volumes.remove(copy.id);
-      putCopies(tx, [{ ...copy, id: copyId({ name: copy.name, nodeId }), nodeId }]);
+      putCopies(tx, [{ ...copy, ...originFrom(copy), id: copyId({ name: copy.name, nodeId }), nodeId }]);
     });
 }
 

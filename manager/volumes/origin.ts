@@ -10,9 +10,12 @@ import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
 /** The cluster's state has only one origin. */
 export const STATE_ORIGIN = "state";
 
-/** Data that is still in its first copy needs no stored origin, so every manager derives the same one. */
+/** A task's volume is recorded before its node pulls the image and creates the volume. */
+const CREATION_DELAY_MS = 3_600_000;
+
+/** A 0.3.0 manager drops the stored origin. Any epoch may then have brought other data, so it begins a series. */
 export function originOf(copy: NormalizedVolumeCopy): string {
-  return copy.origin ?? originText("new", copy, copy.meta.createdAtMs);
+  return copy.origin ?? originText("new", copy, Math.max(copy.meta.createdAtMs, (copy.disk?.epoch ?? 0) * 1_000));
 }
 
 /** For a copy that was created again, or that returns to use with outdated data. */
@@ -34,7 +37,19 @@ export function withReportedOrigin(
   if (awaitsActivation(after) || (after.disk?.epoch ?? 0) > 0) return dated;
   const isComparable = createdAtMs !== undefined && before.createdAtMs !== undefined;
   const isOther = isComparable ? createdAtMs !== before.createdAtMs : before.missing;
-  return removed || isOther || (before.disk?.epoch ?? 0) > 0 ? withNewOrigin(dated, now) : dated;
+  if (removed || isOther || (before.disk?.epoch ?? 0) > 0) return withNewOrigin(dated, now);
+  if (isComparable || createdAtMs === undefined || !before.reported) return dated;
+  // It may have been created again while its node or the leader ran 0.3.0.
+  const isYounger = createdAtMs > beganAtMs(originOf(before)) + CREATION_DELAY_MS;
+  return isYounger ? withNewOrigin(dated, Math.min(now, createdAtMs)) : dated;
+}
+
+/** Backups from before this time may hold other data, even if they name the copy's origin. */
+export function sameDataSinceMs({ createdAtMs, disk }: NormalizedVolumeCopy): UnixMs {
+  // A 0.3.0 node reports no creation time, so only the loss of an epoch reveals a volume that it created again.
+  if (disk === undefined || disk.epoch === 0) return createdAtMs ?? Infinity;
+  // A former replica is younger than its data.
+  return disk.capacityBytes > 0 ? 0 : (createdAtMs ?? 0);
 }
 
 /** The fields of a copy that continues `source`. */

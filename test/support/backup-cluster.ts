@@ -37,6 +37,7 @@ export class BackupCluster extends EpochCluster {
   /** What a check would find. */
   damage: RepositoryDamage | undefined;
   isIndexSound = true;
+  reportsCreation = true;
   whilePruning: ((signal: AbortSignal) => Promise<void>) | undefined;
   readonly #repositoryActivity = new RepositoryActivity();
   readonly #clock = new ManualClock(this.nowMs);
@@ -69,6 +70,10 @@ export class BackupCluster extends EpochCluster {
   setRestic(id: string, restic: boolean): void {
     const volumeSupport = VolumeSupport.create({ btrfs: true, restic });
     this.changeNode(id, (node) => ({ ...node, description: { ...node.description, volumeSupport } }));
+  }
+
+  override createdAtMsOf(id: string): number | undefined {
+    return this.reportsCreation ? (this.view.volumes.get(id)?.createdAtMs ?? 1) : undefined;
   }
 
   override newLeader(): void {

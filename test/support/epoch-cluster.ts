@@ -111,12 +111,18 @@ export class EpochCluster extends VolumeCluster {
         present: true,
         hasData: disk.state !== REPLICA || disk.replicatedAtMs > 0,
         shared: false,
+        createdAtMs: this.createdAtMsOf(id),
         stack: this.stacks.get(id.slice(nodeId.length + 1)),
         disk: disk.state === ACTIVE && disk.epoch + disk.capacityBytes === 0 ? undefined : disk,
       }));
     const complete = { after: "", through: "" };
     this.commit((tx) => storeReports(tx, nodeId, withAbsent(tx, nodeId, { volumes, complete })));
     this.commit((tx) => endReport(tx, nodeId));
+  }
+
+  /** The creation time that a copy's node reports. */
+  createdAtMsOf(_id: string): number | undefined {
+    return undefined;
   }
 
   #works(nodeId: string): boolean {

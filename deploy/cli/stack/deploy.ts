@@ -6,6 +6,7 @@ import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/s
 import { newId } from "../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
@@ -31,7 +32,8 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   const logins = flags.withRegistryAuth === true ? await credentialsToSend(context, specs) : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   const routed = specs.filter((spec) => routesOf(spec).length > 0).map((spec) => spec.name);
-  await followDeployment(context, { stack: name, requestId }, { ...flags, routed, unchecked });
+  const schedules = specs.flatMap(backupSchedulesOf);
+  await followDeployment(context, { stack: name, requestId }, { ...flags, routed, schedules, unchecked });
 }
 
 async function showPlan(context: Context, name: string, flags: DeployFlags): Promise<void> {

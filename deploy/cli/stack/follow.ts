@@ -4,10 +4,13 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
+import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
@@ -25,17 +28,21 @@ export interface FollowOptions {
   readonly unchecked?: readonly string[];
   /** The names of the services whose routes must be served. By default, they are looked up. */
   readonly routed?: readonly string[];
+  /** The backup schedules that the deployment sets, and a rollback may undo. */
+  readonly schedules?: readonly BackupSchedule[];
 }
 
 /** Waits until the deployment ends. On failure, prints the reason and sets the exit status. */
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
   const { deployment, steps } = await showSteps(context, request, options);
   if (options.detach === true) return;
-  const { quiet = false, unchecked = [] } = options;
+  const { quiet = false, schedules = [], unchecked = [] } = options;
   const isChange = steps.some(({ action }) => action !== Action.KEEP);
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
     warn(context, withBackupAges(failureText(deployment), context.now()));
+    if (deployment.state === DeploymentState.ROLLED_BACK)
+      await warnOfUndoneSchedules(context, request.stack, schedules);
     context.exit(1);
     return;
   }
@@ -54,7 +61,21 @@ async function routedServices(context: Context, stack: string): Promise<readonly
   return (await serviceSpecsOf(context, stack)).flatMap(({ name, routes }) => (routes === undefined ? [] : name));
 }
 
-export async function serviceSpecsOf(context: Context, stack: string): Promise<readonly ServiceSpec[]> {
+export async function warnOfUndoneSchedules(
+  context: Context,
+  stack: string,
+  before: readonly BackupSchedule[],
+): Promise<void> {
+  if (before.length === 0) return;
+  const after = await schedulesOf(context, stack);
+  for (const warning of new Set(scheduleWarnings({ before, after }))) warn(context, warning);
+}
+
+export async function schedulesOf(context: Context, stack: string): Promise<readonly BackupSchedule[]> {
+  return (await serviceSpecsOf(context, stack)).flatMap(backupSchedulesOf);
+}
+
+async function serviceSpecsOf(context: Context, stack: string): Promise<readonly ServiceSpec[]> {
   const control = await context.control();
   const filters = [{ key: "label", values: [`${STACK_LABEL}=${stack}`] }];
   const { services } = await withRetries(context, () =>

@@ -2,14 +2,12 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
-import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
-import { type FollowOptions, followDeployment, serviceSpecsOf, showSteps } from "./follow.ts";
+import { type FollowOptions, followDeployment, schedulesOf, showSteps, warnOfUndoneSchedules } from "./follow.ts";
 import { withRetries } from "./retry.ts";
 import { failureText } from "./report.ts";
 
@@ -36,13 +34,8 @@ export async function cancelDeploy(context: Context, stack: string, options: Fol
   const { requestId } = await control.cancelDeployment({ stack, requestId: "" }, { signal: context.signal });
   if (options.detach === true) return;
   const { deployment } = await showSteps(context, { stack, requestId }, {});
-  const after = await schedulesOf(context, stack);
-  for (const warning of new Set(scheduleWarnings({ before, after }))) warn(context, warning);
+  await warnOfUndoneSchedules(context, stack, before);
   if (deployment.state !== DeploymentState.ROLLED_BACK)
     throw new SwarmError("FailedPrecondition", failureText(deployment));
   print(context, `Stack ${stack} is rolled back`);
-}
-
-async function schedulesOf(context: Context, stack: string): Promise<readonly BackupSchedule[]> {
-  return (await serviceSpecsOf(context, stack)).flatMap(backupSchedulesOf);
 }

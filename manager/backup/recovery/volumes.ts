@@ -6,11 +6,13 @@ import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { RecoveredVolume, RecoveredVolume_State as State, RecoveryBackup } from "../../../proto/gen/recovery.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { newestBackup, requireChosen } from "../../control/backups/choose.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 import { ownersOf } from "../../volumes/backups/users.ts";
 import { hostOf, isHome, isHomeInUse } from "../../volumes/copies.ts";
+import { isRestored } from "../../volumes/origin.ts";
 import { mayMount } from "../../volumes/recovery/gate.ts";
 import { becomes } from "../../volumes/recovery/step.ts";
 import { affectsPlacement, nextTaskOf } from "../../volumes/uses.ts";
@@ -110,10 +112,32 @@ function withBackup(
   try {
     const query = { volume: volume.name, followsState: true };
     const chosen = requireChosen(newestBackup(view, backups, query));
+    const earlierId = earlierBackupId(view, chosen.backup);
+    if (earlierId !== undefined && (volume.hostname === "" || backups.some(({ id }) => id === earlierId)))
+      return becomes(volume, State.FAILED, choiceText(volume, { earlierId, newerId: chosen.backup.id }));
     warnings.push(...chosen.warnings);
     return { ...volume, backup: RecoveryBackup.create<RecoveryBackup>(chosen.backup) };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     return becomes(volume, State.FAILED, error.message);
   }
+}
+
+/** The last backup of the data that the volume had before that of `chosen`, unless someone has accepted the change. */
+function earlierBackupId(view: ReadTx, chosen: ListedBackup): string | undefined {
+  const { id, series, volume } = chosen;
+  if (isRestored(series)) return undefined;
+  return view.backupStates
+    .byVolume(volume)
+    .flatMap(({ earlier }) => earlier ?? [])
+    .find(({ origin, snapshotId }) => snapshotId !== id && (origin === "" || origin !== series))?.snapshotId;
+}
+
+function choiceText(
+  { hostname, name }: RecoveredVolume,
+  { earlierId, newerId }: Readonly<Record<"earlierId" | "newerId", string>>,
+): string {
+  const node = hostname === "" ? "" : ` --node ${hostname}`;
+  const restore = (id: string): string => `"tsswarm volume restore ${name} --backup ${shortBackupId(id)}${node}"`;
+  return `it had started empty or with other data, so you must choose: once its node has joined, run ${restore(earlierId)} for the earlier data, or ${restore(newerId)} for the newer`;
 }

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { StartBackupRequest, StartBackupResponse } from "../../../proto/gen/backup-control.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
-import { isRunning, newState, started, withoutSchedules } from "../../volumes/backups/runs.ts";
+import { forDeployer, isRunning, newState, started } from "../../volumes/backups/runs.ts";
 import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import { currentCopies, sourceOf } from "../../volumes/backups/source.ts";
 import { UNSCHEDULED_MAX } from "../../volumes/backups/states.ts";
@@ -15,6 +15,7 @@ import type { BackupDeps } from "./types.ts";
 
 export function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<StartBackupResponse> {
   const { nodeRef, volume } = request;
+  const isAdmin = deps.backupAccess === undefined;
   return deps.store.update((tx) => {
     const stack = deps.backupAccess?.requireVolume(tx, volume) ?? "";
     if (volume !== "") checkVolumeName(volume);
@@ -25,7 +26,7 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
     repositoryOf(destination);
     const stored = tx.backupStates.byVolume(volume).find((state) => state.destinationName === destination.name);
     if (stored !== undefined && isRunning(stored))
-      return { state: withoutSchedules(stored), started: false, warnings: [] };
+      return { state: isAdmin ? stored : forDeployer(stored), started: false, warnings: [] };
     if (
       stored === undefined &&
       tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
@@ -42,6 +43,6 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
       source?.kind === "ready" && !currentCopies(tx, volume).includes(source.copy)
         ? [`the copy on ${hostOf(tx, source.copy)} is not the current one, but its backup becomes the newest`]
         : [];
-    return { state: withoutSchedules(state), started: true, warnings };
+    return { state: isAdmin ? state : forDeployer(state), started: true, warnings };
   });
 }

@@ -7,7 +7,7 @@ import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { whyNotInstalling } from "../../volumes/backups/restore-download.ts";
 import { isRestoring, jobOf } from "../../volumes/backups/restores.ts";
-import { isRunning, withoutSchedules } from "../../volumes/backups/runs.ts";
+import { forDeployer, isRunning, runsAdminCommand } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
 import { hasSucceeded } from "../../volumes/jobs.ts";
 import { findTestRun } from "../../volumes/restore-tests/runs.ts";
@@ -67,7 +67,15 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const isDownloaded = restore?.phase === Phase.DOWNLOADING && job !== undefined && hasSucceeded(job);
   const ofJob = isDownloaded ? (whyNotInstalling(view, restore) ?? "") : error;
   const waiting = job === undefined && state !== undefined ? waitingFor(deps, state) : ofJob;
-  return { state: state && withoutSchedules(state), restore, test, doneBytes, totalBytes, waiting };
+  return forCaller(deps, { state, restore, test, doneBytes, totalBytes, waiting });
+}
+
+function forCaller({ backupAccess, store }: BackupDeps, progress: BackupProgress): BackupProgress {
+  const { state, waiting } = progress;
+  if (backupAccess === undefined || state === undefined) return progress;
+  const jobs = store.view().volumeJobs.byOwner(state.id);
+  const isPrivate = jobs.some((job) => runsAdminCommand(state, job));
+  return { ...progress, state: forDeployer(state), waiting: isPrivate ? "" : waiting };
 }
 
 function waitingFor({ repositoryActivity, store }: BackupDeps, state: BackupState): string {

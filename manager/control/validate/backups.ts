@@ -3,6 +3,7 @@
 import { cleanPath } from "../../../proto/base/path.ts";
 import type { BackupRepository, BackupSchedule, PreCommand } from "../../../proto/gen/backup-specs.ts";
 import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
+import { isSameSchedule } from "../../../proto/model/volume/schedule-warnings.ts";
 import { isSftp, sftpSettingsOf } from "../../../proto/model/volume/sftp.ts";
 import { type Field, checkList, checkNumber, checkText, fieldError, invalidField } from "./fields.ts";
 import { checkServiceTests } from "./restore-tests.ts";
@@ -18,6 +19,19 @@ const BUCKET_URL = /^s3:https?:\/\/[\w.:[\]-]+\/[\w.-]+(\/[^\s?#]*)?$/;
 export function checkBackupSchedules(schedules: Field<readonly BackupSchedule[]>): void {
   checkList(schedules, SCHEDULES_MAX, checkBackupSchedule);
   checkServiceTests(schedules);
+  checkCommandsRun(schedules);
+}
+
+/** Schedules with the same times share an ID and a backup, which runs at most one command. */
+function checkCommandsRun({ path, value }: Field<readonly BackupSchedule[]>): void {
+  const repeated = value.find(
+    (each) => each.preCommand !== undefined && value.filter((other) => isSameSchedule(each, other)).length > 1,
+  );
+  if (repeated !== undefined)
+    throw fieldError(
+      path,
+      `volume ${repeated.volume} has the backup schedule "${repeated.cron}" to ${repeated.destination} twice, with a pre-backup command: merge the two, or give them different times`,
+    );
 }
 
 export function checkBackupSchedule({ path, value }: Field<BackupSchedule>): void {

@@ -18,6 +18,7 @@ import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { KEEP_RULES } from "../../../proto/model/volume/backup-schedule.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { forDeployer } from "../../volumes/backups/runs.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { backupSchedule } from "./specs.ts";
@@ -65,7 +66,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
       "runs",
       "failures",
     ] as const),
-    ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected"] as const),
+    ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected", "isErrorPrivate"] as const),
   ],
   {
     meta,
@@ -100,7 +101,9 @@ export function listedBackupStates({
   const isOwn = (name: string): boolean => ownsStack(user, liveServiceNamed(view, name)?.spec.labels[STACK_LABEL]);
   return maskOf<ListBackupStatesResponse>()([], {
     states: each((state: BackupState) =>
-      state.services.some(isOwn) ? { ...state, schedules: backupState(state).schedules } : backupState(state),
+      state.services.some(isOwn)
+        ? { ...forDeployer(state), schedules: backupState(state).schedules }
+        : backupState(state),
     ),
   });
 }

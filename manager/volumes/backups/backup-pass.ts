@@ -16,7 +16,7 @@ import { originOf } from "../origin.ts";
 import { restoredCopies, withCurrentOrigin } from "./history.ts";
 import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
 import { preCommandOf } from "./pre-command.ts";
-import { failed, isRunning, purposeOf, schedulesOfRun, started, succeeded } from "./runs.ts";
+import { failed, isRunning, purposeOf, runsAdminCommand, schedulesOfRun, started, succeeded } from "./runs.ts";
 import { sourceOf } from "./source.ts";
 import { syncStates } from "./states.ts";
 
@@ -90,7 +90,10 @@ export class BackupPass implements Pass {
     const result = { snapshotId, warnings, sizeBytes: Math.max(doneBytes, totalBytes) };
     if (failure === undefined && snapshotId !== "") tx.backupStates.update(succeeded(state, result, now));
     else if (!hasLeft(tx, state, job) && !isRecreated(tx, state, job))
-      tx.backupStates.update(failed(state, failure ?? "the node reported no backup", now));
+      tx.backupStates.update({
+        ...failed(state, failure ?? "the node reported no backup", now),
+        isErrorPrivate: runsAdminCommand(state, job) ? true : undefined,
+      });
     return now;
   }
 

@@ -7,7 +7,7 @@ import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
 import { operationOn } from "../epochs/busy.ts";
-import { STATE_ORIGIN, isLater, isRestored, originOf, restoredOrigin } from "../origin.ts";
+import { STATE_ORIGIN, isLater, isRestored, originOf, restoredOrigin, sameDataSinceMs } from "../origin.ts";
 import { isOfOrigin, parseSeriesTag } from "./series.ts";
 import { ownCopies } from "./source.ts";
 
@@ -20,7 +20,7 @@ export function restoredCopies(tx: ReadTx): readonly NormalizedVolumeCopy[] {
     const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
     if (phase !== VolumeRestore_Phase.COMPLETE || copy?.disk?.epoch !== epoch) return [];
     const origin = restoredOrigin(copy, phaseAtMs);
-    return origin === copy.origin || isLater(originOf(copy), { than: origin })
+    return origin === copy.origin || (copy.origin !== undefined && isLater(copy.origin, { than: origin }))
       ? []
       : [{ ...copy, origin, restoredFrom: snapshotId }];
   });
@@ -49,4 +49,15 @@ export function withListing(state: NormalizedBackupState, backups: readonly Stor
     return checked;
   const { createdAtMs, id, series } = other;
   return { ...checked, earlier: { origin: parseSeriesTag(series).origin, snapshotId: id, createdAtMs } };
+}
+
+/** Leaves out the backups that retention must not see, because the volume may have been created again since. */
+export function withoutUncertain(
+  tx: ReadTx,
+  state: NormalizedBackupState,
+  backups: readonly StoredBackup[],
+): readonly StoredBackup[] {
+  if (state.volume === "") return backups;
+  const copy = ownCopies(tx, state).find((each) => originOf(each) === state.origin);
+  return copy === undefined ? [] : backups.filter(({ createdAtMs }) => createdAtMs >= sameDataSinceMs(copy));
 }

@@ -3,12 +3,13 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { type BackupPurpose, type BackupRun, BackupState, type ScheduleState } from "../../../proto/gen/backups.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import {
   type NormalizedScheduleState,
   nextBackupAtMs,
   schedulesIn,
 } from "../../../proto/model/volume/backup-schedule.ts";
-import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
+import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import { STATE_ORIGIN } from "../origin.ts";
 
 export type BackupResult = Pick<BackupState, "sizeBytes" | "snapshotId" | "warnings"> &
@@ -33,9 +34,17 @@ export function schedulesOfRun(state: BackupState): readonly NormalizedScheduleS
   return schedulesIn(state).filter(({ id }) => state.run?.scheduleIds.includes(id));
 }
 
-/** For the caller of a manual backup, who need not be allowed to read the commands in others' schedules. */
-export function withoutSchedules(state: BackupState): BackupState {
-  return { ...state, schedules: [] };
+/** A command whose schedule has ended meanwhile counts as an admin's. */
+export function runsAdminCommand(state: BackupState, { work }: NormalizedVolumeJob): boolean {
+  const hasCommand = work?.$case === "backup" && work.value.preCommand !== undefined;
+  return hasCommand && schedulesOfRun(state).every(({ stack }) => stack === "");
+}
+
+/** Leaves out the commands in others' schedules, and their output. */
+export function forDeployer(state: BackupState): BackupState {
+  const isHidden = state.isErrorPrivate === true && state.error !== "";
+  const error = isHidden ? `a backup with an admin's pre-backup command failed: ${HIDDEN}` : state.error;
+  return { ...state, schedules: [], error };
 }
 
 export function withDueTimes(state: NormalizedBackupState, schedules: readonly ScheduleState[]): NormalizedBackupState {
@@ -64,7 +73,8 @@ export function succeeded(state: NormalizedBackupState, result: BackupResult, no
   const { manual, startedAtMs } = state;
   const needsListing = state.needsListing || (state.succeededAtMs === 0 && state.volume !== "");
   const needsCleanup = needsListing || schedulesOfRun(state).some(({ schedule }) => schedule.keep !== undefined);
-  const ended = { ...state, ...result, ...IDLE, succeededAtMs: now, error: "", needsListing, needsCleanup };
+  const noError = { error: "", isErrorPrivate: undefined };
+  const ended = { ...state, ...result, ...IDLE, ...noError, succeededAtMs: now, needsListing, needsCleanup };
   if (manual !== undefined && manual.nodeId !== "") return ended;
   const isServed = ({ dueAtMs, id, schedule }: NormalizedScheduleState): boolean =>
     dueAtMs <= startedAtMs && (schedule.preCommand === undefined || state.run?.scheduleIds.includes(id) === true);
@@ -76,5 +86,5 @@ export function succeeded(state: NormalizedBackupState, result: BackupResult, no
 
 export function failed(state: NormalizedBackupState, error: string, now: UnixMs): NormalizedBackupState {
   const failures = state.failures + (state.manual === undefined ? 1 : 0);
-  return { ...state, ...IDLE, needsCleanup: false, error, failedAtMs: now, failures };
+  return { ...state, ...IDLE, needsCleanup: false, error, isErrorPrivate: undefined, failedAtMs: now, failures };
 }

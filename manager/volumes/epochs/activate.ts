@@ -75,7 +75,8 @@ function plan(
   const source = replaced.find((other) =>
     stagedId === "" ? isReplica(copy) && lineageOf(other) === lineage : isMoved(tx, other, copy.nodeId),
   );
-  const data = source === undefined ? (copy.stale ? withNewOrigin(copy, now) : {}) : originFrom(source);
+  const kept = stagedId === "" && tx.volumes.get(copy.id) !== undefined ? originFrom(copy) : {};
+  const data = source === undefined ? (copy.stale ? withNewOrigin(copy, now) : kept) : originFrom(source);
   const current = { ...copy, ...data, activation, retirement: undefined, hasData: true, missing: false };
   const { needs } = tx.volumeRestores.get(stagedId) ?? replaced[0] ?? copy;
   const home = withHome(tx, current, names).flatMap((each) => (each.id === copy.id ? [{ ...each, needs }] : []));

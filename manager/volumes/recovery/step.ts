@@ -12,6 +12,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { beginRestore } from "../backups/begin-restore.ts";
 import { isLost, isRestoring } from "../backups/restores.ts";
 import { copyId, hostOf, putCopies } from "../copies.ts";
+import { originFrom } from "../origin.ts";
 
 /** The messages of all volumes are stored in one object. */
 const REASON_LENGTH_MAX = 400;
@@ -75,7 +76,8 @@ function start({ newId, tx }: Step, volume: RecoveredVolume): RecoveredVolume {
   const [home] = lostHomesOf(tx, volume);
   if (node !== undefined && home !== undefined && home.nodeId !== node.id) {
     tx.volumes.remove(home.id);
-    putCopies(tx, [{ ...home, id: copyId({ name, nodeId: node.id }), nodeId: node.id, missing: true }]);
+    const onNode = { id: copyId({ name, nodeId: node.id }), nodeId: node.id };
+    putCopies(tx, [{ ...home, ...originFrom(home), ...onNode, missing: true }]);
   }
   try {
     const { restore } = beginRestore(tx, {

@@ -11,17 +11,19 @@ export function scheduleWarnings({
 }: Readonly<Record<"after" | "before", readonly BackupSchedule[]>>): readonly string[] {
   return before.flatMap((old) => {
     const name = `the backup schedule "${old.cron}" of ${backupSubject(old)} to ${old.destination}`;
-    const successors = after.filter((each) => isSame(each, old));
+    const successors = after.filter((each) => isSameSchedule(each, old));
     if (successors.some((each) => keepsAsMuch(each, { as: old }))) return [];
     const [successor] = successors;
     if (successor !== undefined)
       return `${name} now keeps ${printRetention(successor.keep)} instead of ${printRetention(old.keep)}: its next run removes the others`;
-    const isReplaced = after.some((each) => each.volume === old.volume && !before.some((had) => isSame(had, each)));
+    const isReplaced = after.some(
+      (each) => each.volume === old.volume && !before.some((had) => isSameSchedule(had, each)),
+    );
     return `${name} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until an admin removes them`;
   });
 }
 
-function isSame(a: BackupSchedule, b: BackupSchedule): boolean {
+export function isSameSchedule(a: BackupSchedule, b: BackupSchedule): boolean {
   return a.volume === b.volume && a.destination === b.destination && timesKey(a) === timesKey(b);
 }
 

@@ -51,7 +51,7 @@ export function addMaintenanceCommands(command: Command, context: Context): void
     .description("Delete one or more backups from a destination")
     .argument("<name>")
     .argument("<backup...>", "IDs of the backups")
-    .option("-f, --force", "Delete even the last good backup of a volume")
+    .option("-f, --force", "Delete even the last good backup of a series")
     .action((name: string, refs: readonly string[], { force = false }: { force?: boolean }) =>
       runOnEach(context, [name], {
         action: { $case: "remove", value: { refs, force } },

@@ -5,7 +5,7 @@ import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { schedulesIn } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
 import { missingDataError } from "../../../../proto/model/volume/repository.ts";
-import { withListing } from "../../../volumes/backups/history.ts";
+import { withListing, withoutUncertain } from "../../../volumes/backups/history.ts";
 import { expiredBackups } from "../../../volumes/backups/retention.ts";
 import { repositoryOf } from "../find.ts";
 import { outcomeOf } from "./outcome.ts";
@@ -90,7 +90,7 @@ async function expiredIds(work: Maintenance, stateId: string): Promise<readonly 
     if (state.needsListing) tx.backupStates.update(withListing(state, backups));
     // Until a newer backup of the cluster's state is recorded, the images that it lacks are unknown.
     const lastId = volume === "" ? state.snapshotId : "";
-    return expiredBackups(backups, { state, repository, nowMs: clock.now() })
+    return expiredBackups(withoutUncertain(tx, state, backups), { state, repository, nowMs: clock.now() })
       .filter((each) => each.id !== lastId && whySpared(tx, each) === undefined)
       .map(({ id }) => id);
   });

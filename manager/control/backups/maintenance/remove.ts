@@ -5,6 +5,7 @@ import type { RemoveBackups } from "../../../../proto/gen/backup-maintenance.ts"
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { isRunning } from "../../../volumes/backups/runs.ts";
+import { isOfOrigin, parseSeriesTag } from "../../../volumes/backups/series.ts";
 import { correctLastBackups } from "./last-backups.ts";
 import { whySpared } from "./spared.ts";
 import { type Maintenance, changeDestination, exclusively, inTurn } from "./turns.ts";
@@ -60,11 +61,17 @@ function checkNotSpared({ store }: Maintenance, backup: StoredBackup): void {
 
 function checkNoneIsLast(backups: readonly StoredBackup[], ids: ReadonlySet<string>): void {
   const good = backups.filter(({ entries, isDamaged }) => entries > 0 && isDamaged !== true);
-  for (const group of Map.groupBy(good, ({ clusterId, stack, volume }) => `${clusterId}/${stack}/${volume}`).values())
-    if (group[0] !== undefined && group.every(({ id }) => ids.has(id)))
+  for (const group of Map.groupBy(good, ({ clusterId, stack, volume }) => `${clusterId}/${stack}/${volume}`).values()) {
+    const origins = [...new Set(group.map(({ series }) => parseSeriesTag(series).origin))].filter(
+      (each) => each !== "",
+    );
+    const bySeries = Map.groupBy(group, (backup) => origins.find((each) => isOfOrigin(each, backup)) ?? backup.node);
+    const last = bySeries.values().find((each) => each.every(({ id }) => ids.has(id)))?.[0];
+    if (last !== undefined)
       throw preconditionError(
-        `${backupSubject(group[0])} would have no good backup left in the destination: add --force to remove it anyway`,
+        `${backupSubject(last)} would have no good backup left in the series of ${shortBackupId(last.id)}: add --force to remove it anyway`,
       );
+  }
 }
 
 /** Returns how many locks it removed. A prune would delete the data of a backup that has lost its lock. */

@@ -8,6 +8,7 @@ import { beginRecovery, haltRecovery } from "../../../../manager/backup/recovery
 import { type PlannedRecovery, planRecovery } from "../../../../manager/backup/recovery/plan.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { draftStore } from "../../../../manager/membership/initial-state.ts";
+import { originOf } from "../../../../manager/volumes/origin.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
@@ -25,6 +26,7 @@ import { BackupCluster } from "../../../support/backup-cluster.ts";
 import { clientOf } from "../../../support/network-control.ts";
 import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
 import { NFS, local, specOf } from "../../../support/volume-cluster.ts";
+import { reportData } from "../volumes/backups/support/series.ts";
 
 const EMPTY = { onVolumeUnavailable: VolumePolicy.EMPTY };
 const START = "--from /backups --force --detach";
@@ -228,7 +230,9 @@ test("volumes that share a name each return to their host", async (t) => {
     await exits(0, recover(cluster, START), /own \(host-a\) +00000001/);
     await join(cluster, "x", "host-a");
     cluster.silent.add("y");
+    const home = cluster.view.volumes.get("c.own");
     await join(cluster, "y", "host-c");
+    if (!isGlobal) assert.equal(cluster.view.volumes.get("y.own")?.origin, originOf(defined(home, "the home")));
     assert.equal(nodes(), isGlobal ? "m,x" : "x");
     cluster.silent.clear();
     await cluster.pass();
@@ -249,6 +253,26 @@ test("the data of an old host that joins again is not replaced", async (t) => {
   await exits(0, recover(cluster, ""));
   assert.deepEqual(restores(cluster), []);
   assert.equal(cluster.first("db").nodeId, "x");
+});
+
+test("a volume that had started empty waits for a choice, unless its alert was dismissed", async (t) => {
+  for (const choice of [0, 1, undefined]) {
+    const cluster = await open(t);
+    await cluster.ok("backup data");
+    reportData(cluster, "b", { createdAtMs: 2 });
+    await cluster.pass();
+    await cluster.ok("backup data");
+    if (choice === undefined) await cluster.ok("backup data --dismiss-alerts");
+    const { err } = await recover(cluster, START);
+    await join(cluster, "x");
+    if (choice !== undefined) {
+      await exits(1, recover(cluster, ""), /you must choose/);
+      assert.deepEqual([restores(cluster), cluster.running("db")], [[], []]);
+      await cluster.ok(err.match(/restore data --backup \w+/g)?.[choice] ?? assert.fail(err));
+    }
+    await exits(0, recover(cluster, ""));
+    assert.deepEqual(restores(cluster), [`x ${cluster.backups[choice ?? 1]?.id}`]);
+  }
 });
 
 test("a state restore halts the recovery that its backup contains", async (t) => {

@@ -7,6 +7,7 @@ import { taskReport } from "../../../../agent/task-report.ts";
 import { applyRestore, restoreStatus } from "../../../../manager/control/restore.ts";
 import { restoreReportWrites, nodeReported } from "../../../../manager/dispatcher/restore/report-writes.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "../../../../manager/backup/restore-hold.ts";
+import { originOf } from "../../../../manager/volumes/origin.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { NodeEntry, ServiceEntry } from "../../../../proto/gen/networks.ts";
 import { FileVersion, NodeStatus_State, Task } from "../../../../proto/gen/objects.ts";
@@ -267,7 +268,9 @@ test("a restoring host inherits the homes that it had under the same name and ad
   await inheritHomes(cluster.store, { ...self, hostname: "another" });
   await inheritHomes(cluster.store, { ...self, advertiseAddr: "10.0.0.2:2377" });
   assert.deepEqual(cluster.copies("data"), [`${nodeId}: db`]);
+  const origins = cluster.view.volumes.all().map(originOf);
   await inheritHomes(cluster.store, self);
+  assert.deepEqual(cluster.view.volumes.all().map(originOf), origins);
   await hold(cluster);
   for (const id of ["m1", "a", "b", "c"].filter((each) => each !== nodeId)) report(cluster, id, []);
   assert.deepEqual([cluster.first("db").nodeId, cluster.first("db").volumes?.required], ["m1", ["data"]]);

@@ -6,10 +6,12 @@ import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { BackupDestination } from "../../../../../proto/gen/backups.ts";
 import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
 import { Node } from "../../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
+import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
@@ -24,7 +26,7 @@ function deploy(
 ): Promise<CommandOutcome> {
   const { control } = cluster;
   return runCommand(["stack", "deploy", "-c", "-", ...flags, "shop"], {
-    stdin: Readable.from([Buffer.from("services: {web: {image: 'registry.example/web:1'}}")]),
+    stdin: Readable.from([Buffer.from(stage.input ?? "services: {web: {image: 'registry.example/web:1'}}")]),
     env: stage.env ?? { DOCKER_CONFIG: "/nonexistent" },
     local: { resolveImage: () => Promise.resolve({ digest, platforms: [], warning: "" }) },
     control: {
@@ -150,4 +152,26 @@ networks: {default: {driver_opts: {c: d}}}`;
   assert.deepEqual([stored(), cluster.fake.view.networks.byName("shop_default")[0]?.spec.options], [{}, {}]);
   assert.match(await deployWith(VERSION), /option c has no effect[^]*driver options have no effect \(a\)/);
   assert.deepEqual(stored(), { a: "b" });
+});
+
+test("a deploy that is rolled back warns of the backup schedule that ends", async () => {
+  const cluster = new StackCluster();
+  cluster.fake.commit((tx) =>
+    tx.backupDestinations.create(withMeta(BackupDestination.create({ id: "d1", name: "disk" }))),
+  );
+  const file = (volume: string): string =>
+    `services: {db: {image: db, volumes: ["data:/data"]}}\nvolumes: {data: {${volume}}}`;
+  assert.equal((await deploy(cluster, [], { input: file("") })).code, 0);
+  const { code, err } = await deploy(cluster, [], {
+    input: file("x-tsswarm: {backup: {destination: disk, schedule: '@daily'}}"),
+    control: {
+      watchDeployment: async function* (request) {
+        await cluster.control.cancelDeployment(request, LOCAL);
+        cluster.finish();
+        yield* cluster.control.watchDeployment(request, LOCAL);
+      },
+    },
+  });
+  assert.match(err, /was rolled back.*"@daily" of volume shop_data to disk ends/s);
+  assert.equal(code, 1);
 });

@@ -2,10 +2,15 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { backupState, volumeJob } from "../../../../../manager/users/view/volumes.ts";
+import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
+import { backupState, listedBackupStates, volumeJob } from "../../../../../manager/users/view/volumes.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
+import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
+import { normalizeUser } from "../../../../../proto/model/users/user.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
 import { local } from "../../../../support/volume-cluster.ts";
 
 const HOUR_MS = 3_600_000;
@@ -74,4 +79,39 @@ test("a command that could never run is rejected", async (t) => {
   await cluster.fails("backup --cluster-state --schedule @daily --pre-command dump", /has no task/);
   await cluster.fails(`${HOURLY} --pre-command dump --pre-command-timeout 25h`, /24h/);
   await cluster.fails(`${HOURLY} --pre-command-service db`, /specify the command/);
+});
+
+test("a deployer sees the output of their own command, but not of an admin's", async (t) => {
+  const user = normalizeUser(
+    User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] } }),
+  );
+  for (const isOwn of [true, false]) {
+    const cluster = await open(t);
+    const volume = "shop_data";
+    const schedules = [{ ...schedule, volume, cron: isOwn ? "@hourly" : "@yearly" }];
+    cluster.stacks.set(volume, "shop");
+    cluster.start("shop_db", [local(volume, { volumeStack: "shop" })], {
+      backups: { schedules },
+      labels: { [STACK_LABEL]: "shop" },
+    });
+    if (!isOwn) await cluster.ok(`backup ${volume} --schedule @hourly --pre-command dump`);
+    cluster.broken.set("a", "hunter2");
+    await cluster.pass(HOUR_MS);
+    assert.match(await cluster.ok("backups --schedules"), /hunter2/);
+    const state = cluster.state(volume);
+    const control = deployerControl(cluster.deps, user);
+    const seen: unknown[] = [
+      listedBackupStates({ user, view: cluster.view })({ states: [state] }),
+      await control.startBackup({ volume, destination: "", nodeRef: "" }, LOCAL),
+    ];
+    const watch = control.watchBackup({ ref: state.id }, LOCAL)[Symbol.asyncIterator]();
+    seen.push(await watch.next());
+    await watch.return?.();
+    assert.deepEqual(
+      seen.map((each) => JSON.stringify(each).includes("hunter2")),
+      [isOwn, isOwn, isOwn],
+    );
+    await cluster.pass();
+    await cluster.fails(`backup ${volume}`, /hunter2/, "shop");
+  }
 });

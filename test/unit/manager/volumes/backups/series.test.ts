@@ -176,3 +176,60 @@ test("a schedule that ends warns, and alerts while its volume is in use", async 
     assert.deepEqual(alertsOf(cluster, volume), []);
   }
 });
+
+/** As a 0.3.0 manager does. */
+function dropOrigins(cluster: BackupCluster): void {
+  cluster.commit((tx) => {
+    for (const copy of tx.volumes.all())
+      tx.volumes.update({ ...copy, origin: undefined, restoredFrom: undefined, createdAtMs: undefined });
+    for (const { id } of tx.volumeRestores.all()) tx.volumeRestores.remove(id);
+    tx.backupStates.update({ ...cluster.state("data"), origin: "", earlier: undefined });
+  });
+}
+
+test("a volume whose origin is dropped does not return to its first series", async (t) => {
+  for (const isRestore of [true, false]) {
+    const cluster = await database(t, [HOURLY]);
+    await passHours(cluster, 2);
+    const report = { createdAtMs: cluster.nowMs + 1_000 };
+    if (isRestore) await whileStopped(cluster, () => cluster.ok("restore data --overwrite"));
+    else reportData(cluster, "a", report);
+    dropOrigins(cluster);
+    if (isRestore) cluster.setDisk("a.other", {});
+    else reportData(cluster, "a", report);
+    await passHours(cluster, 2);
+    assert.deepEqual(hoursOf(cluster), [2, 4]);
+    assert.notEqual(cluster.backups[0]?.series, cluster.backups[1]?.series);
+  }
+});
+
+test("nothing expires until the node reports a creation time, and then nothing older", async (t) => {
+  for (const isRecreated of [true, false]) {
+    const cluster = await database(t, [HOURLY]);
+    const createdAtMs = cluster.nowMs + (isRecreated ? 60_000 : 0);
+    cluster.reportsCreation = false;
+    reportData(cluster, "a", {});
+    cluster.addBackup({ volume: "data" });
+    await passHours(cluster, 2);
+    assert.deepEqual(hoursOf(cluster), [0, 1, 2]);
+    cluster.reportsCreation = true;
+    reportData(cluster, "a", { createdAtMs });
+    await passHours(cluster, 1);
+    assert.deepEqual([hoursOf(cluster), alertsOf(cluster)], [isRecreated ? [0, 3] : [3], []]);
+  }
+});
+
+test("removing the last good backup of an earlier series needs --force", async (t) => {
+  const cluster = await restarted(t);
+  await cluster.fails("destination rm-backup disk 00000001", /no good backup left in the series of 00000001/);
+  await cluster.ok("destination rm-backup disk 00000001 --force");
+  assert.deepEqual(hoursOf(cluster), [2]);
+});
+
+test("a service may repeat a schedule only without a command", async (t) => {
+  const cluster = await database(t, [HOURLY]);
+  const dumping = { ...HOURLY, preCommand: { args: ["dump"], service: "", timeoutMs: 0 } };
+  for (const other of [HOURLY, dumping])
+    await assert.rejects(reschedule(cluster, [other, dumping]), /"@hourly" to disk twice/);
+  await reschedule(cluster, [HOURLY, HOURLY, { ...dumping, cron: "@daily" }]);
+});

@@ -105,8 +105,8 @@ export const EMPTY_STARTS: readonly (readonly [string, (cluster: BackupCluster) 
       }),
   ],
   ["volume rm", (cluster) => replace(cluster, { removed: true, present: false })],
-  ["volume rm and create in one report", (cluster) => replace(cluster, { removed: true })],
-  ["a missing directory", (cluster) => replace(cluster, { present: false }, {})],
+  ["volume rm and create in one report", (cluster) => replace(cluster, { removed: true, createdAtMs: 1 })],
+  ["a missing directory", (cluster) => replace(cluster, { present: false }, {}, { createdAtMs: 1 })],
   [
     "a directory that is lost between two reports",
     (cluster) => replace(cluster, { createdAtMs: 1 }, { createdAtMs: 2 }),
