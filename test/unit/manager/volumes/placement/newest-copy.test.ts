@@ -140,6 +140,18 @@ test("a plain home that joins again is identified by its creation time, and cont
   }
 });
 
+test("a home without files is recognized when it joins again", () => {
+  const cluster = new VolumeCluster();
+  cluster.addCopy("data", "a", { createdAtMs: 1, hostname: "host-new" });
+  cluster.start("db", [MOUNTS.plain]);
+  cluster.removeNode("a");
+  cluster.nowMs += 1_000;
+  cluster.addNode("new");
+  cluster.addCopy("data", "new", { createdAtMs: 1, hasData: false });
+  cluster.settle();
+  assert.equal(cluster.running("db")[0]?.nodeId, "new");
+});
+
 test("a clone of a removed home's disk on another host does not take over", () => {
   const cluster = running(MOUNTS.replicated);
   cluster.removeNode("a");
