@@ -82,7 +82,11 @@ test("a backup to a directory can be restored beside the running service", async
   const id = await volume("backup shop_data --to disk -q");
   assert.equal(await volume("backups shop_data -q --from disk"), id);
   await fails("restore shop_data --from disk --overwrite", /task shop_db\.1 uses volume shop_data/);
-  await volume("restore shop_data --from disk --as copy --node m2");
+  const asCopy = "restore shop_data --from disk --as copy --node m2";
+  await fails(asCopy, /placement of service shop_db, which excludes node m2/);
+  await lab.run("node", "update", "--label-add", "db=yes", "m2");
+  await volume(asCopy);
+  await lab.run("node", "update", "--label-rm", "db", "m2");
   assert.equal(read(rowsFile("m2", "copy")), "x");
 });
 
