@@ -14,7 +14,7 @@ import {
   schedulesIn,
 } from "../../../proto/model/volume/backup-schedule.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
-import { isOfOrigin, parseSeriesTag } from "./series.ts";
+import { isOfOrigin, ownerOf, parseSeriesTag } from "./series.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -42,7 +42,7 @@ export function expiredBackups(backups: readonly StoredBackup[], scope: Retentio
   const { nowMs, repository, state } = scope;
   const own = backups
     .filter((each) => each.volume === state.volume && each.createdAtMs < nowMs + HOUR_MS)
-    .filter((each) => parseSeriesTag(each.series).owner === repository.series && isOfOrigin(state.origin, each));
+    .filter((each) => parseSeriesTag(each.series).owner === ownerOf(repository) && isOfOrigin(state.origin, each));
   const series = own.filter(({ stack }) => stack === own[0]?.stack);
   // Counting the good backups again by themselves means that no empty or damaged one displaces them.
   const good = series.filter(({ entries, isDamaged }) => entries > 0 && isDamaged !== true);

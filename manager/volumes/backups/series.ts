@@ -1,6 +1,7 @@
 // The `series` tag of a backup: "OWNER.ORIGIN.SCHEDULE.SCHEDULE...". Nodes copy it without reading it. A 0.3.0 leader
 // writes only OWNER, and removes no backup that has more.
 
+import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
@@ -10,7 +11,7 @@ import { isMadeFrom } from "../origin.ts";
 const TAG_CHARS_MAX = 255;
 
 export interface SeriesTag {
-  /** `BackupRepository.series` of the destination that made the backup. */
+  /** `BackupRepository.series` of the destination that made the backup, without its suffix. */
   readonly owner: string;
   /** Empty for a legacy backup, which 0.3.0 made. */
   readonly origin: string;
@@ -20,7 +21,19 @@ export interface SeriesTag {
 
 export function parseSeriesTag(tag: string): SeriesTag {
   const [owner = "", origin = "", ...scheduleIds] = tag.split(".");
-  return { owner, origin, scheduleIds };
+  return { owner: ownerOf({ series: owner }), origin, scheduleIds };
+}
+
+export function ownerOf({ series }: Pick<BackupRepository, "series">): string {
+  return series.split("_")[0] ?? "";
+}
+
+/**
+ * A 0.3.0 leader prefers the backups whose tag equals `series`, so it would restore one of its own although this version
+ * has made newer ones. After a change of the suffix, it takes the newest.
+ */
+export function withNewSuffix(repository: BackupRepository, now: UnixMs): BackupRepository {
+  return { ...repository, series: `${ownerOf(repository)}_${Math.floor(now).toString(36)}` };
 }
 
 /** A backup for more schedules than the tag can hold names none, so it is kept like a manual one. */
@@ -32,7 +45,7 @@ export function printSeriesTag({ origin, owner, scheduleIds }: SeriesTag): strin
 /** Returns the repository with the tag for the state's backup in progress. */
 export function repositoryForRun(repository: BackupRepository, state: BackupState | undefined): BackupRepository {
   if (state?.run === undefined) return repository;
-  return { ...repository, series: printSeriesTag({ ...state.run, owner: repository.series }) };
+  return { ...repository, series: printSeriesTag({ ...state.run, owner: ownerOf(repository) }) };
 }
 
 /** Whether the backup, legacy or not, holds the data with this origin. */
@@ -49,5 +62,5 @@ export function listedSeries(
   repository: BackupRepository,
 ): Pick<ListedBackup, "isManual" | "isOwn" | "series"> {
   const { origin, owner, scheduleIds } = parseSeriesTag(tag);
-  return { series: origin, isOwn: owner === repository.series, isManual: origin !== "" && scheduleIds.length === 0 };
+  return { series: origin, isOwn: owner === ownerOf(repository), isManual: origin !== "" && scheduleIds.length === 0 };
 }
