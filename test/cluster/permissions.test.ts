@@ -85,8 +85,10 @@ test("a removed user's stream ends, and every call is rejected on old and new co
   assert.equal(await client.call("version"), "ok");
   assert.equal(await client.call("GET /version"), "ok");
   await lab.run("user", "rm", "gone");
-  for (const answer of await Promise.all(["GET /version", ...RPCS].map((name) => client.call(name))))
-    assert.match(answer, /^(Unauthenticated|Unavailable: the connection .*was lost)/);
+  // There are more calls than a user may have in progress.
+  for (const names of [["GET /version", ...RPCS.slice(0, 100)], RPCS.slice(100)])
+    for (const answer of await Promise.all(names.map((name) => client.call(name))))
+      assert.match(answer, /^(Unauthenticated|Unavailable: the connection .*was lost)/);
   assert.deepEqual(await walk(t, users.removed, /^Unauthenticated/), []);
 });
 
