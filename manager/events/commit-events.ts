@@ -36,7 +36,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
-    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change) || isNeedsRefresh(change)) continue;
+    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     if (change.kind === "service") drafts.push(...scalingDecision(change));
@@ -64,11 +64,6 @@ function isReplicaRefresh({ action, kind, object, old }: StoreEvent): boolean {
     return false;
   const disk = object.disk && { ...object.disk, replicatedAtMs: old.disk.replicatedAtMs };
   return equalValues({ ...object, disk, meta: old.meta }, old);
-}
-
-function isNeedsRefresh({ action, kind, object, old }: StoreEvent): boolean {
-  if (kind !== "volume" || action !== "update" || old === undefined) return false;
-  return equalValues({ ...object, needs: old.needs, meta: old.meta }, old);
 }
 
 function draftOf(change: StoreEvent, find: Find): Draft {
