@@ -230,7 +230,10 @@ test("in random histories, the newest copy wins after a state restore, and no wr
     const newest = changes.at(-1)?.to ?? "a";
     const cluster = await restoreState({ backup: running(mount), later });
     const written = new Set<string>();
-    cluster.fate = ({ nodeId, status: { state } }) => void (state === TaskState.STARTING && written.add(nodeId));
+    cluster.fate = ({ nodeId, status: { state } }) => {
+      if (state === TaskState.STARTING) written.add(nodeId);
+      return undefined;
+    };
     for (const id of late) cluster.lose(id);
     for (const id of order) {
       cluster.bringBack(id);

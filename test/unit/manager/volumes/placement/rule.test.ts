@@ -13,6 +13,7 @@ import { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { EpochCluster, replicated } from "../../../../support/epoch-cluster.ts";
 import { MoveCluster } from "../../../../support/move-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
+import { withWireGuard } from "../../../../support/tunnel-nodes.ts";
 import { type VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
 
 const NOT_C = { constraints: ["node.id!=c"] };
@@ -22,9 +23,13 @@ function withTask(
   spec: NormalizedServiceSpec,
   more: Parameters<typeof TaskSpec.fromPartial>[0],
 ): NormalizedServiceSpec {
-  const { placement = spec.task.placement, reservations = spec.task.reservations } = TaskSpec.fromPartial(more);
+  const {
+    networks,
+    placement = spec.task.placement,
+    reservations = spec.task.reservations,
+  } = TaskSpec.fromPartial(more);
   const container = { ...spec.task.container, usernsMode: more.container?.usernsMode ?? "" };
-  return { ...spec, task: { ...spec.task, container, placement, reservations } };
+  return { ...spec, task: { ...spec.task, container, networks, placement, reservations } };
 }
 
 function describeNode(cluster: VolumeCluster, id: string, more: Partial<NormalizedNode["description"]>): void {
@@ -52,6 +57,7 @@ async function afterLoss(t: TestContext, specs: readonly NormalizedServiceSpec[]
 const NEEDS = {
   constraint: { placement: NOT_C },
   platform: { placement: { imagePlatforms: [{ os: "linux", architecture: "arm64" }] } },
+  "encrypted network": { networks: [{ target: "secret" }] },
   "user namespace": { container: { usernsMode: "private" } },
 };
 
@@ -59,7 +65,9 @@ for (const [what, needs] of Object.entries(NEEDS))
   test(`a service's ${what} keeps restores and replicas off a node, also after its removal`, async (t) => {
     const cluster = await BackupCluster.open(t);
     const platform = { os: "linux", architecture: "arm64" };
-    for (const id of ["a", "b"]) describeNode(cluster, id, { platform, userNamespaces: true });
+    for (const id of ["a", "b"])
+      describeNode(cluster, id, { platform, userNamespaces: true, tunnel: withWireGuard(id).tunnel });
+    cluster.createNetwork("secret", { options: { encrypted: "" } });
     cluster.createService("db", withTask(specOf("db", [replicated("data")]), needs));
     await cluster.pass();
     await cluster.ok("backup data");
