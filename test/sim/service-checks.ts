@@ -7,6 +7,7 @@ import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { UPDATE_CAUSE, currentPlan, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { slotKey } from "../../manager/store/slot-name.ts";
 import { WORKERS } from "./initial-objects.ts";
@@ -95,7 +96,7 @@ function newestWanted(tasks: readonly NormalizedTask[]): ReadonlyMap<string, Nor
 function isWell(view: ReadTx, task: NormalizedTask): boolean {
   const node = view.nodes.get(task.nodeId);
   const isUp = wantsToRun(task.desiredState) && task.status.state === TaskState.RUNNING;
-  return isUp && node !== undefined && isWhole(node);
+  return isUp && node !== undefined && isWhole(node) && meetsPlacement(node, task.spec.placement);
 }
 
 function isWhole({ status, spec }: NormalizedNode): boolean {
