@@ -42,7 +42,7 @@ for (const release of RELEASES) {
     t.after(() => rmSync(dir, { recursive: true }));
     for (const name of globSync("*.proto", { cwd: PROTO })) {
       const changed = readFileSync(join(PROTO, name), "utf8")
-        .replace(/(message RemoveResponse \{[^}]*string id =) 1;/, "$1 2;")
+        .replace(/(message RemoveResponse \{[^}]*string id =) 1;/, "$1 99;")
         .replace("rpc RemoveService(", "rpc DeleteService(");
       writeFileSync(join(dir, name), changed);
     }
