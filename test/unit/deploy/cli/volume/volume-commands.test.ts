@@ -128,6 +128,7 @@ test("with the empty policy, the plan, the update, service ps and an event repor
         [attributes["node"], action, attributes["home"] ?? attributes["home.old"]].join(" "),
       )
       .sort(),
-    ["host-a stale db", "host-b create db"],
+    // The update records the new constraint on the copy.
+    ["host-a stale db", "host-a update ", "host-b create db"],
   );
 });
