@@ -265,7 +265,7 @@ function commandLine(pid: string): string {
 }
 
 test("the init is PID 1, runs the program, forwards signals, reaps orphans and exits with the program's status", async () => {
-  const script = 'trap "echo told; exit 9" TERM; (sleep 0.2 &); echo up; while true; do sleep 0.05; done';
+  const script = 'trap "echo told; exit 9" TERM; (sleep 0.2 &); echo up; sleep 1000 & wait';
   const of = task(script, { init: true });
   const controller = await up(of);
   await eventually(async () => (await logs(controller, of)).includes("out up") || undefined);
