@@ -48,6 +48,7 @@ export class BackupPass implements Pass {
   readonly name = "backups";
   readonly #newId: NewId;
   #haveSchedulesChanged = false;
+  #haveMountsChanged = false;
   #isDirty = false;
   #nextAtMs: UnixMs | null = null;
 
@@ -57,11 +58,16 @@ export class BackupPass implements Pass {
 
   observe(event: StoreEvent): void {
     this.#haveSchedulesChanged ||= mayChangeSchedules(event);
-    this.#isDirty ||= this.#haveSchedulesChanged || WATCHED_KINDS.has(event.kind);
+    this.#haveMountsChanged ||= mayChangeMounts(event);
+    this.#isDirty ||= this.#haveSchedulesChanged || this.#haveMountsChanged || WATCHED_KINDS.has(event.kind);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     if (!this.#isDirty && now < (this.#nextAtMs ?? Infinity)) return this.#nextAtMs;
+    // Syncing reads every service, which a cluster without backups must not pay for at each change of one.
+    this.#haveSchedulesChanged ||=
+      this.#haveMountsChanged && tx.backupDestinations.count() + tx.backupStates.count() > 0;
+    this.#haveMountsChanged = false;
     if (this.#haveSchedulesChanged && !syncStates(tx, { limit, now, newId: this.#newId })) return now;
     this.#haveSchedulesChanged = false;
     for (const copy of restoredCopies(tx)) {
@@ -194,9 +200,12 @@ function inTurn(a: NormalizedBackupState, b: NormalizedBackupState): number {
   );
 }
 
+function mayChangeMounts({ kind, object, old }: StoreEvent): boolean {
+  return kind === "service" && [object, old].some((service) => (service?.spec.task.container.mounts.length ?? 0) > 0);
+}
+
 function mayChangeSchedules(event: StoreEvent): boolean {
-  if (event.kind === "service")
-    return [event.object, event.old].some((service) => (service?.spec.task.container.mounts.length ?? 0) > 0);
+  if (event.kind === "service") return (event.object.spec.backups ?? event.old?.spec.backups) !== undefined;
   if (event.kind === "backupState") return event.action === "create";
   if (event.kind !== "volume") return event.kind === "backupDestination";
   return event.action === "update"
