@@ -12,7 +12,10 @@ import type { BackupDeps } from "./types.ts";
 
 const CHOICES_MAX = 9;
 
-export type BackupQuery = Pick<RestoreVolumeRequest, "backupRef" | "destination" | "followsState" | "volume">;
+export interface BackupQuery extends Pick<RestoreVolumeRequest, "backupRef" | "destination" | "volume"> {
+  /** If the volume has several series, take the one that the cluster's state was using. */
+  readonly followsState?: boolean;
+}
 
 export interface ChosenBackup {
   readonly kind: "chosen";
