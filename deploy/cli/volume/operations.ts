@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { humanDuration } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
+import { ago } from "./backups/list.ts";
 
 const COLUMNS: Columns = [
   ["VOLUME", "Volume"],
@@ -27,7 +27,7 @@ export function addOperationCommands(command: Command, context: Context): void {
       const rows = operations.map(({ hostname, kind, startedAtMs, volume }) => ({
         Node: hostname,
         Operation: kind,
-        Started: `${humanDuration(Math.max(0, context.now() - startedAtMs))} ago`,
+        Started: ago(startedAtMs, context.now()),
         Volume: volume,
       }));
       printList(context, { rows, columns: COLUMNS, id: "Volume" }, options);

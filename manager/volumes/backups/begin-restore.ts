@@ -53,7 +53,7 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
   if (tx.volumeRestores.count() >= RESTORES_MAX)
     throw new SwarmError("ResourceExhausted", "too many volumes were restored in the last hour");
-  const destination = tx.backupDestinations.all().find(({ name }) => name === destinationName);
+  const [destination] = tx.backupDestinations.byName(destinationName);
   if (destination === undefined) throw new SwarmError("NotFound", noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);

@@ -4,14 +4,13 @@
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import { needsOperator } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
-import { rejoinedCopyOf } from "../rejoined.ts";
+import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { hasReplicas, servicesOn } from "../replicas/desired.ts";
 import {
   type Remedy,
@@ -105,11 +104,9 @@ export function explainBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string |
 
 function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
   const wait = (action: string): readonly Remedy[] => [{ kind: "wait", action }];
-  const status = tx.nodes.get(copy.nodeId)?.status;
   const host = hostOf(tx, copy);
-  if (status === undefined || status.message === LEFT_MESSAGE)
-    return wait(`join ${host} again if it still has the data`);
-  if (status.state === NodeStatus_State.DOWN) return wait(`bring ${host} back`);
+  if (hasLeft(tx, copy)) return wait(`join ${host} again if it still has the data`);
+  if (tx.nodes.get(copy.nodeId)?.status.state === NodeStatus_State.DOWN) return wait(`bring ${host} back`);
   if (copy.missing) return wait("put its directory back");
   if (awaitsActivation(copy)) return wait(`fix that on ${host}`);
   const isBehind = diskStateOf(copy) !== VolumeDisk_State.ACTIVE || isOutdated(tx, copy);
