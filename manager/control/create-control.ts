@@ -48,7 +48,8 @@ import { failoverProgress } from "./volumes/failover/progress.ts";
 import { forgetVolume } from "./volumes/forget.ts";
 import { listClusterVolumes } from "./volumes/list.ts";
 import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
-import { cancelOperation, pendingOperations } from "./volumes/operations.ts";
+import { cancelOperation } from "./volumes/cancel.ts";
+import { pendingOperations } from "./volumes/operations.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
@@ -128,7 +129,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
     getFailover: asHandler((request) => failoverProgress(store.view(), request)),
     listVolumeOperations: asHandler(() => ({ operations: pendingOperations(store.view()) })),
-    cancelVolumeOperation: (request) => store.update((tx) => cancelOperation(tx, request)),
+    cancelVolumeOperation: (request, { signal }) => cancelOperation(deps, request, signal),
     moveVolume: (request, { signal }) => moveVolume(deps, request, signal),
     cancelVolumeMove: (request) => store.update((tx) => cancelVolumeMove(tx, request)),
 

@@ -33,7 +33,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeNode: "admin",
   listClusterVolumes: "view",
   listVolumeOperations: "view",
-  cancelVolumeOperation: "admin",
+  cancelVolumeOperation: "deploy",
   useVolume: "admin",
   forgetVolume: "admin",
   failoverVolume: "admin",

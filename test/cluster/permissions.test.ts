@@ -24,7 +24,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
   dismissBackupAlerts,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
-  startRestoreTest, cancelRestoreTest,
+  startRestoreTest, cancelRestoreTest, cancelVolumeOperation,
   exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},

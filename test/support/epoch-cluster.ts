@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { failoverVolume } from "../../manager/control/volumes/failover/failover.ts";
 import { useVolume } from "../../manager/control/volumes/use.ts";
 import { WITHDRAWN } from "../../manager/volumes/epochs/withdraw.ts";
+import { CANCELLED_PROMOTION } from "../../manager/volumes/replicas/cancel-failover.ts";
 import { endReport, storeReports, withAbsent } from "../../manager/volumes/reports.ts";
 import { NodeStatus_State, VolumeSupport } from "../../proto/gen/objects.ts";
 import type { Mount, VolumePolicy } from "../../proto/gen/specs.ts";
@@ -152,10 +153,12 @@ export class EpochCluster extends VolumeCluster {
     const id = `${nodeId}.${volume}`;
     const disk = this.disks.get(id);
     if (work?.$case === "reserve" && this.containers.has(id)) return "a container uses the volume";
-    if (work?.$case === "resize") this.setDisk(id, work.value);
+    if (work?.$case === "resize")
+      this.setDisk(id, { capacityBytes: Math.max(disk?.capacityBytes ?? 0, work.value.capacityBytes) });
     else if (work?.$case === "activate") {
       const { epoch, lineage, stagedId } = work.value;
-      if (stagedId === WITHDRAWN) return disk?.epoch === epoch ? "" : "the received copy is missing";
+      if ([WITHDRAWN, CANCELLED_PROMOTION].includes(stagedId))
+        return disk?.epoch === epoch ? "" : "the received copy is missing";
       if (stagedId !== "" && this.containers.has(id)) return "a container uses the volume";
       if (disk === undefined && stagedId === "") return "the volume is missing";
       if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });

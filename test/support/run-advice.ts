@@ -22,7 +22,11 @@ export function commandsIn(message: string): readonly string[] {
 export async function runLine(cluster: BackupCluster, line: string, stack?: string): Promise<CommandOutcome> {
   const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: [stack ?? ""] as readonly string[] };
   const user = normalizeUser(User.fromPartial({ id: "u1", spec }));
-  const control = clientOf(stack === undefined ? createControl(cluster.deps) : deployerControl(cluster.deps, user));
+  const admin = createControl(cluster.deps);
+  const { listVolumeOperations } = admin;
+  const control = clientOf(
+    stack === undefined ? admin : { ...deployerControl(cluster.deps, user), listVolumeOperations },
+  );
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: VERSION })) };
   const running = runCommand(line.split(" ").slice(1), { control, local, input: "y\n", now: () => cluster.nowMs });
   for (let round = 0; round < ROUNDS_MAX; round += 1) {

@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, readdirSync, statSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { MIB, NAME, SizedNode, sh, signal } from "./support/sized.ts";
 
 const allocatedBytes = (file: string): number => statSync(file).blocks * 512;
@@ -95,6 +96,17 @@ test("a volume grows while it is in use, also after a crash in the middle, and n
   assert.deepEqual([blocks * bsize, statSync(node.image).size], [256 * MIB, 256 * MIB]);
   assert.deepEqual(node.volumes.get(NAME).options, { size: "256M" });
   assert.ok(allocatedBytes(node.image) >= 256 * MIB);
+});
+
+test("a growth that is aborted after the file system has grown is recorded, and the next job returns the size", async (t) => {
+  const node = await SizedNode.home(t);
+  await node.hold();
+  const abort = new AbortController();
+  const { blocks } = statfsSync(node.data);
+  const growing = node.resize(256 * MIB, abort.signal).finally(() => abort.abort());
+  while (!abort.signal.aborted && statfsSync(node.data).blocks === blocks) await setImmediate();
+  abort.abort();
+  assert.deepEqual([await growing, await node.resize(128 * MIB)], [256 * MIB, 256 * MIB]);
 });
 
 test("a backup reads one instant, and its snapshot is deleted afterwards or after a crash", async (t) => {

@@ -13,6 +13,7 @@ import { run } from "./commands.ts";
 export const IMAGE = "btrfs.img";
 /** The kernel refuses to resize a file system to less. */
 export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
+const FINISH_MS_MAX = 600_000;
 
 /** Held from the check for free space until the space is taken. */
 const allocating = new Semaphore(1);
@@ -75,11 +76,13 @@ export async function growImage(dir: string, { name, sizeBytes }: Allocation, si
     await truncate(file, before);
     throw error;
   }
+  // An abort from here on would leave the volume larger than its record says.
+  const finishing = AbortSignal.timeout(FINISH_MS_MAX);
   // The file system must never be larger than the file is after a power failure.
   await syncFile(file);
-  await run(["losetup", "--set-capacity", device], signal);
-  await run(["btrfs", "filesystem", "resize", "max", poolOf(dir)], signal);
-  await syncPool(dir, signal);
+  await run(["losetup", "--set-capacity", device], finishing);
+  await run(["btrfs", "filesystem", "resize", "max", poolOf(dir)], finishing);
+  await syncPool(dir, finishing);
 }
 
 /** Shrinks a mounted file system. Fails without harm if the data does not fit. */

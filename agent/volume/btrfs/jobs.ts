@@ -50,7 +50,7 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
   return {
     run: async ({ job: { volume: name, work }, signal }) => {
       assert(work?.$case === "resize", "the job is a resize");
-      const resize = async ({ save }: LockedVolume): Promise<void> => {
+      const resize = async ({ save }: LockedVolume): Promise<number> => {
         const volume = copies.find(name);
         const { record } = volume;
         if (kindOf(record) !== "sized")
@@ -59,12 +59,12 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
         if (isSpare(record)) checkMountable(record);
         const options = { ...record.options, size: sizeOption(work.value.capacityBytes) };
         const { capacityBytes } = optionsOf({ options });
-        if (capacityBytes <= optionsOf(record).capacityBytes) return;
+        if (capacityBytes <= optionsOf(record).capacityBytes) return optionsOf(record).capacityBytes;
         await (await sized.pool(volume, signal)).grow(capacityBytes, signal);
         await save({ ...record, options });
+        return capacityBytes;
       };
-      await copies.locked(name, resize, signal);
-      return {};
+      return { totalBytes: await copies.locked(name, resize, signal) };
     },
   };
 }

@@ -92,6 +92,7 @@ async function giveUp(context: Context, { replicas }: FailoverVolumeResponse): P
       return "the failover failed and was cancelled";
     } catch (error) {
       if (!isSwarmError(error)) throw error;
+      if (error.code === "FailedPrecondition") return `the failover was not cancelled (${errorText(error)})`;
       if (error.code !== "NotFound")
         return `the failover is still pending, because "tsswarm volume cancel ${volume}" failed (${errorText(error)})`;
     }

@@ -16,6 +16,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { withEffectiveDigest } from "../services/image.ts";
 import { backupWarnings } from "../backups/schedule.ts";
@@ -56,6 +57,7 @@ export async function planService(
     );
   checkConflicts(view, before?.id ?? "", spec);
   checkHostSysctls(view, spec, before?.spec);
+  checkVolumeSizes(view, spec, before);
   const tx = { ...view, atMs: 0 };
   const after =
     before === undefined

@@ -21,6 +21,7 @@ import { authorOf } from "../author.ts";
 import { backupWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { lastWorkingSpec } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
@@ -148,6 +149,7 @@ function checkedUpdate(
   const spec = resolveReferences(tx, requested, service.spec);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, service.spec);
+  checkVolumeSizes(tx, spec, service);
   return spec;
 }
 

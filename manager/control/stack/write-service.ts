@@ -24,6 +24,7 @@ import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims, checkConflicts } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
@@ -59,6 +60,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, before?.spec);
+  checkVolumeSizes(tx, spec, before);
   put(writer, service, "stack deploy");
   return { ...remembered, objectId: service.id, specVersion: service.specVersion };
 }

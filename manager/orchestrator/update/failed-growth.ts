@@ -9,6 +9,7 @@ import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { type Growth, growthErrorOf, growthsOf } from "../../volumes/replicas/growth.ts";
+import { pendingGrowthOf } from "../../volumes/replicas/size-check.ts";
 import { hasStarted } from "../../volumes/uses.ts";
 import { type RollbackFacts, paused, rolledBack } from "./status.ts";
 
@@ -25,7 +26,11 @@ export function afterFailedGrowth(
     const error = growthErrorOf(tx, growth, facts.now);
     if (error === undefined) continue;
     const { home, toBytes } = growth;
-    const reason = `because volume ${home.name} could not grow to ${printBytes(toBytes)} on ${hostOf(tx, home)}: ${error}`;
+    const target = `to ${printBytes(toBytes)} on ${hostOf(tx, home)}`;
+    const reason =
+      pendingGrowthOf(tx, home) === undefined
+        ? `because volume ${home.name} could not grow ${target}: ${error}`
+        : `because the growth of volume ${home.name} ${target} was aborted, and is still pending until the node reports whether it had finished (see "tsswarm volume operations"): ${error}`;
     const hasRun = tx.tasks
       .byService(service.id)
       .some((task) => task.specVersion === service.specVersion && hasStarted(task));

@@ -19,6 +19,7 @@ import { exec } from "../../control/streams/exec.ts";
 import { logs } from "../../control/streams/logs.ts";
 import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
+import { cancelOwnGrowth } from "./growths.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { deployOwnStack } from "./stack.ts";
@@ -74,6 +75,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
 
     ...ownBackups(unguarded, user),
+    cancelVolumeOperation: cancelOwnGrowth(unguarded, user),
 
     createNetwork: control.createNetwork,
     removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(view, ref)).id }, context),

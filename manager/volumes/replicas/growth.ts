@@ -13,6 +13,7 @@ import { slotOfVolume } from "../backups/users.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { hasFailed } from "../jobs.ts";
+import { CONFIRM_MS, sizeCheckOf } from "./size-check.ts";
 
 const GROWTH_MAX_MS = 600_000;
 
@@ -23,6 +24,8 @@ export interface Growth {
   readonly toBytes: number;
   /** Absent while another service requests even more. */
   readonly job: NormalizedVolumeJob | undefined;
+  /** Present until the node has confirmed that a cancelled job had no effect. */
+  readonly check: NormalizedVolumeJob | undefined;
 }
 
 export function growthsOf(tx: ReadTx, service: NormalizedService): readonly Growth[] {
@@ -37,19 +40,22 @@ export function growthsOf(tx: ReadTx, service: NormalizedService): readonly Grow
       const job = tx.volumeJobs
         .byOwner(home.id)
         .find(({ work }) => work?.$case === "resize" && work.value.capacityBytes === toBytes);
-      return { home, mount, fromBytes, toBytes, job };
+      const check = job !== undefined && hasFailed(job) ? sizeCheckOf(tx, home) : undefined;
+      return { home, mount, fromBytes, toBytes, job, check };
     });
   });
 }
 
-export function growthDeadlineOf({ job }: Growth, now: UnixMs): UnixMs {
+export function growthDeadlineOf({ check, job }: Growth, now: UnixMs): UnixMs {
+  if (check !== undefined) return check.meta.createdAtMs + CONFIRM_MS;
   return (job?.meta.createdAtMs ?? now) + GROWTH_MAX_MS;
 }
 
 /** Returns undefined while the growth may still succeed. */
 export function growthErrorOf(tx: ReadTx, growth: Growth, now: UnixMs): string | undefined {
-  const { home, job } = growth;
-  if (job !== undefined && hasFailed(job)) return job.status.error;
+  const { check, home, job } = growth;
+  const isLate = now >= growthDeadlineOf(growth, now);
+  if (job !== undefined && hasFailed(job)) return check === undefined || isLate ? job.status.error : undefined;
   if (tx.nodes.get(home.nodeId)?.status.state === NodeStatus_State.DOWN) return "the node is down";
-  return now >= growthDeadlineOf(growth, now) ? "timed out" : operationOn(tx, home.name)?.message;
+  return isLate ? "timed out" : operationOn(tx, home.name)?.message;
 }

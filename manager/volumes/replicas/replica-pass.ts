@@ -1,5 +1,5 @@
 // Keeps the replicate and resize jobs of sized volumes as their options require. The jobs follow the home, because they
-// belong to its record and name its epoch.
+// belong to its record and name its epoch. It also completes the cancellation of growths and failovers.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
@@ -14,7 +14,9 @@ import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
+import { awaitsCancellation, continueCancellation } from "./cancel-failover.ts";
 import { type DesiredJob, type Source, desiredJobs, isReplicaJob, sourcesOf } from "./jobs.ts";
+import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "./size-check.ts";
 
 /** The delay before a failed replicate job is replaced. A failed growth is never repeated. */
 const RETRY_MS = 60_000;
@@ -59,6 +61,8 @@ export class ReplicaPass implements Pass {
     const copies = tx.volumes.byName(name);
     if (copies.some(({ disk }) => (disk?.capacityBytes ?? 0) > 0)) this.#sized.set(name, Infinity);
     else this.#sized.delete(name);
+    const cancelled = copies.find(awaitsCancellation);
+    if (cancelled !== undefined && !continueCancellation(tx, cancelled, run.limit)) return "full";
     const sources = sourcesOf(tx, name);
     for (const job of tx.volumeJobs.byVolume(name).filter(isReplicaJob)) {
       if (sources.some(({ home }) => home.id === job.ownerId)) continue;
@@ -71,18 +75,25 @@ export class ReplicaPass implements Pass {
 
   /** Returns false if the transaction is full. */
   #jobs(tx: WriteTx, source: Source, { limit, now }: Run): boolean {
-    const { id, name } = source.home;
+    const { home } = source;
+    const { id, name } = home;
     const { jobs, recheckAtMs } = desiredJobs(tx, source, now);
     const stored = tx.volumeJobs.byOwner(id).filter(isReplicaJob);
     const kept = stored.filter((job) => retryTimeOf(job) > now && jobs.some((desired) => isSame(job, desired)));
-    const removed = stored.filter((job) => !kept.includes(job));
-    const created = jobs
+    const abortsGrowth = stored.some((job) => !kept.includes(job) && mayGrow(job, home));
+    const check = abortsGrowth ? undefined : sizeCheckOf(tx, home);
+    const checkedAtMs = check === undefined ? Infinity : checkedTimeOf(check, home);
+    const removed = stored.filter((job) => (job === check ? checkedAtMs <= now : !kept.includes(job)));
+    const created = [...jobs, ...(abortsGrowth ? [sizeCheckFor(home)] : [])]
       .filter((desired) => !kept.some((job) => isSame(job, desired)))
       .map((desired) => ({ ...desired, id: this.#newId() }));
     if (!tx.fits(limit, [...removed, ...created])) return false;
     for (const job of removed) tx.volumeJobs.remove(job.id);
     for (const job of created) createJob(tx, job);
-    this.#sized.set(name, Math.min(this.#sized.get(name) ?? Infinity, recheckAtMs, ...kept.map(retryTimeOf)));
+    this.#sized.set(
+      name,
+      Math.min(this.#sized.get(name) ?? Infinity, recheckAtMs, checkedAtMs, ...kept.map(retryTimeOf)),
+    );
     return true;
   }
 }
@@ -95,7 +106,7 @@ function startLineage(tx: WriteTx, { home, options }: Source, { limit, now }: Ru
   if (options.replicas <= 1 || lineageOf(home) !== "" || home.missing) return true;
   if ((restoreHoldOf(tx) ?? awaitedReports(tx)) !== undefined || operationOn(tx, home.name) !== undefined) return true;
   // An activation would interrupt the growth.
-  if (options.capacityBytes > (home.disk?.capacityBytes ?? 0)) return true;
+  if (options.capacityBytes > (home.disk?.capacityBytes ?? 0) || pendingGrowthOf(tx, home) !== undefined) return true;
   const activation = { services: home.homeOf, now };
   if (!tx.fits(limit, activationWrites(tx, home, activation))) return false;
   activateCopy(tx, home, activation);

@@ -116,9 +116,9 @@ export class SizedNode {
     return this.volumes.copies.retire(NAME, RetireWork.create({ lineage: LINEAGE, epoch }), signal);
   }
 
-  async resize(capacityBytes: number): Promise<void> {
-    const run = testJobRun({ volume: NAME, work: { $case: "resize", value: { capacityBytes } } });
-    await resizeHandler(await this.volumes.sized()).run(run);
+  async resize(capacityBytes: number, until: AbortSignal = signal): Promise<number | undefined> {
+    const run = testJobRun({ volume: NAME, work: { $case: "resize", value: { capacityBytes } } }, { signal: until });
+    return (await resizeHandler(await this.volumes.sized()).run(run)).totalBytes;
   }
 
   disk(): ReturnType<LocalVolumes["diskOf"]> {

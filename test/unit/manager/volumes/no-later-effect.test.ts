@@ -5,11 +5,14 @@ import { type TestContext, test } from "node:test";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { findDeployment } from "../../../../manager/control/stack/watch.ts";
 import { originOf } from "../../../../manager/volumes/origin.ts";
+import { sizeCheckOf } from "../../../../manager/volumes/replicas/size-check.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { BackupSchedules } from "../../../../proto/gen/backup-specs.ts";
 import { type Deployment, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { VolumeJobStatus_State } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
-import { DeploymentState } from "../../../../proto/model/service/stack.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
 import { BackupCluster } from "../../../support/backup-cluster.ts";
@@ -45,6 +48,42 @@ async function pending(cluster: BackupCluster): Promise<string> {
   return (await cluster.ok("operations --format {{.Volume}},{{.Operation}},{{.Node}}")).trim();
 }
 
+/** Cancels, and calls `meanwhile` once the leader has the request. By default, the silent nodes then respond. */
+async function cancel(
+  cluster: BackupCluster,
+  meanwhile: () => unknown = () => cluster.silent.clear(),
+  stack?: string,
+): Promise<string> {
+  const requested = Promise.withResolvers<unknown>();
+  const unsubscribe = cluster.store.subscribe(requested.resolve);
+  const running = runLine(cluster, "tsswarm volume cancel data", stack);
+  await Promise.race([running, requested.promise.then(() => cluster.pass()).then(meanwhile)]).finally(unsubscribe);
+  const { code, err, out } = await running;
+  return `${code} ${out}${err}`;
+}
+
+async function cancelUnanswered(cluster: BackupCluster): Promise<void> {
+  assert.match(
+    await cancel(cluster, () => cluster.pass(15_000)),
+    /^1 .*is still pending, because host-. does not respond/,
+  );
+}
+
+async function growing(t: TestContext): Promise<BackupCluster> {
+  const cluster = await database(t);
+  cluster.silent.add("a");
+  await runOk(cluster, `${GROW} --detach`);
+  return cluster;
+}
+
+async function deployShop(cluster: BackupCluster, ...specs: readonly NormalizedServiceSpec[]): Promise<Deployment> {
+  const services = specs.map((spec) => ({ ...StackService.create(), spec }));
+  const messages = stackMessages({ ...StackSpec.create({ name: "shop" }), services }, {});
+  await Array.fromAsync(createControl(cluster.deps).deployStack(messages, LOCAL));
+  for (let round = 0; round < 5; round += 1) await cluster.pass(10_000);
+  return findDeployment(cluster.view, { stack: "shop", requestId: "" });
+}
+
 test("a growth that fails rolls the update back before it touches a task, and can be repeated", async (t) => {
   const cluster = await database(t);
   const { id } = cluster.first("db");
@@ -70,33 +109,109 @@ test("a failed growth does not start a service that is scaled to 0", async (t) =
 });
 
 const ENDINGS: Readonly<Record<string, (cluster: BackupCluster) => unknown>> = {
-  "it was cancelled": (cluster) => cluster.ok("cancel data"),
+  "it was cancelled": cancelUnanswered,
   "timed out": (cluster) => cluster.pass(600_000),
   "the node is down": (cluster) => cluster.lose("a"),
 };
 
 for (const [error, end] of Object.entries(ENDINGS))
-  test(`a pending growth is listed until it ends with "${error}"`, async (t) => {
-    const cluster = await database(t);
-    cluster.silent.add("a");
-    await runOk(cluster, `${GROW} --detach`);
+  test(`a growth that ends with "${error}" is listed until its node responds`, async (t) => {
+    const cluster = await growing(t);
     assert.equal(await pending(cluster), "data,growth,host-a");
     await end(cluster);
     await cluster.pass();
     assert.equal(cluster.view.services.get("db")?.updateStatus?.reason.split(": ").at(-1), error);
+    assert.match(cluster.view.services.get("db")?.updateStatus?.reason ?? "", /is still pending/);
+    assert.equal(await pending(cluster), "data,growth,host-a");
     await recover(cluster);
     assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);
   });
 
+test("a growth on a node that is already down fails, and is not pending", async (t) => {
+  const cluster = await database(t);
+  cluster.lose("a");
+  await runOk(cluster, `${GROW} --detach`);
+  assert.match(cluster.view.services.get("db")?.updateStatus?.reason ?? "", /could not grow .*the node is down/);
+  assert.equal(await pending(cluster), "");
+});
+
+test("a growth is cancelled once its node confirms that it had no effect", async (t) => {
+  const cluster = await growing(t);
+  assert.match(await cancel(cluster), /^0 Cancelled the growth/);
+  assert.match(cluster.view.services.get("db")?.updateStatus?.reason ?? "", /could not grow .*it was cancelled/);
+  await recover(cluster);
+  assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);
+});
+
+for (const totalBytes of [2 * GIB, 0])
+  test(`it is too late to cancel a growth that is done but not reported (node returns ${totalBytes})`, async (t) => {
+    const cluster = await growing(t);
+    cluster.setDisk("a.data", { capacityBytes: 2 * GIB });
+    const outcome = await cancel(cluster, async () => {
+      const job = defined(
+        sizeCheckOf(cluster.view, defined(cluster.view.volumes.get("a.data"), "the home")),
+        "a check",
+      );
+      const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, totalBytes };
+      cluster.commit((tx) => tx.volumeJobs.update({ ...job, status }));
+      await cluster.pass(totalBytes === 0 ? 5_000 : 11_000);
+      cluster.silent.clear();
+    });
+    assert.match(outcome, /^1 .*too late to cancel: volume data has grown to 2GiB/);
+    await recover(cluster);
+    assert.equal(cluster.first("db").spec.container.mounts[0]?.volumeOptions["size"], "2G");
+  });
+
+test("a deployer cancels a growth that only their own services request, and no move or failover", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [replicated("data")], { labels: { [STACK_LABEL]: "shop" } });
+  cluster.start("blog_db", [replicated("data")], { labels: { [STACK_LABEL]: "blog" } });
+  await cluster.pass(60_000);
+  cluster.silent.add("a");
+  await runOk(cluster, `${GROW} --detach`);
+  for (const stack of ["blog", "wiki"])
+    assert.match(await cancel(cluster, undefined, stack), /^1 .*outside their stacks/);
+  assert.match(await cancel(cluster, undefined, "shop"), /^0 Cancelled the growth/);
+  await recover(cluster);
+  assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);
+  cluster.silent.add("c");
+  await cluster.ok("move data host-c --detach");
+  assert.match(await cancel(cluster, undefined, "shop"), /^1 .*may not cancel a move or a failover/);
+});
+
+const GLOBAL = { mode: { $case: "global", value: {} } } as const;
+
+for (const [what, options] of Object.entries({ global: GLOBAL, "multi-replica": { replicas: 2 } }))
+  test(`a larger size for a ${what} service is rejected, unless the service already has it`, async (t) => {
+    const cluster = await BackupCluster.open(t);
+    const deploy = (size: string, labels = {}): Promise<Deployment> =>
+      deployShop(cluster, specOf("shop_db", [replicated("data", { size })], { ...options, labels }));
+    cluster.exempt.add("shop_db");
+    await deploy("1G");
+    const { version } = cluster.view;
+    await assert.rejects(deploy("2G"), /volume data on host-a cannot grow from 1GiB to 2GiB/);
+    const { code, err } = await runLine(cluster, GROW.replace(/db$/, "shop_db"));
+    assert.match(err, /cannot grow from 1GiB to 2GiB/);
+    assert.deepEqual([code, cluster.view.version], [1, version]);
+    cluster.setDisk("a.data", { capacityBytes: GIB / 2 });
+    await cluster.pass();
+    for (const labels of [{}, { tier: "db" }])
+      assert.equal((await deploy("1G", labels)).state, DeploymentState.COMPLETE);
+  });
+
+test("a stack grows a volume that a second service only reads", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  for (const size of ["1G", "2G"]) {
+    const mount = replicated("data", { size });
+    await deployShop(cluster, specOf("shop_app", [{ ...mount, readOnly: true }]), specOf("shop_db", [mount]));
+  }
+  assert.equal(cluster.disks.get("a.data")?.capacityBytes, 2 * GIB);
+});
+
 test("a growth that fails rolls a stack back", async (t) => {
   const cluster = await BackupCluster.open(t);
-  const deploy = async (size: string): Promise<Deployment> => {
-    const services = [{ ...StackService.create(), spec: specOf("shop_db", [replicated("shop_data", { size })]) }];
-    const messages = stackMessages({ ...StackSpec.create({ name: "shop" }), services }, {});
-    await Array.fromAsync(createControl(cluster.deps).deployStack(messages, LOCAL));
-    for (let round = 0; round < 5; round += 1) await cluster.pass(10_000);
-    return findDeployment(cluster.view, { stack: "shop", requestId: "" });
-  };
+  const deploy = (size: string): Promise<Deployment> =>
+    deployShop(cluster, specOf("shop_db", [replicated("shop_data", { size })]));
   assert.equal((await deploy("1G")).state, DeploymentState.COMPLETE);
   cluster.broken.set("a", "no space");
   const { reason, state } = await deploy("2G");
@@ -128,6 +243,30 @@ test("a cancelled failover loses to the old home even if the node had promoted t
   assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);
 });
 
+for (const promoted of ["b.data", "b.logs"])
+  test(`without the old home, it is too late to cancel a failover once ${promoted} is promoted`, async (t) => {
+    const cluster = await database(t, ["data", "logs"]);
+    cluster.removeNode("a");
+    cluster.silent.add("b");
+    await cluster.ok("failover data --force --detach");
+    const epoch = cluster.view.volumes.get(promoted)?.activation?.epoch ?? 0;
+    cluster.setDisk(promoted, { state: VolumeDisk_State.ACTIVE, epoch });
+    assert.match(await cancel(cluster), /^1 .*too late to cancel: volume data fails over to host-b/);
+    await recover(cluster);
+    assert.equal(cluster.first("db").nodeId, "b");
+  });
+
+test("without the old home, a cancelled failover is listed until the node responds, also to a new leader", async (t) => {
+  const cluster = await database(t);
+  cluster.removeNode("a");
+  cluster.silent.add("b");
+  await cluster.ok("failover data --force --detach");
+  await cancelUnanswered(cluster);
+  assert.equal(await pending(cluster), "data,failover,host-b");
+  await recover(cluster);
+  assert.deepEqual([cluster.disks.get("b.data")?.state, cluster.running("db")], [VolumeDisk_State.REPLICA, []]);
+});
+
 test("a cancelled failover continues the old home's backup series", async (t) => {
   const cluster = await database(t);
   const origin = (): string => originOf(defined(cluster.view.volumes.get("a.data"), "the home"));
@@ -149,7 +288,7 @@ test("cancelling the failover of a removed home does not revive an earlier home"
   cluster.silent.add("c");
   await cluster.ok("failover data --force --detach");
   await cluster.pass();
-  await cluster.ok("cancel data");
+  assert.match(await cancel(cluster), /^0 Cancelled/);
   assert.deepEqual(cluster.view.volumes.get("c.data")?.homeOf, ["db"]);
   await recover(cluster);
   assert.ok(cluster.running("db").every(({ nodeId }) => nodeId !== "a"));
@@ -162,7 +301,7 @@ for (const loss of ["lose", "removeNode"] as const)
     cluster.silent.add("b");
     await cluster.ok("failover data --force --detach");
     assert.equal(await pending(cluster), "data,failover,host-b");
-    await cluster.ok("cancel data");
+    assert.match(await cancel(cluster), /^0 Cancelled/);
     cluster.silent.clear();
     await cluster.pass(120_000);
     assert.equal(cluster.disks.get("b.data")?.state, VolumeDisk_State.REPLICA);
@@ -178,7 +317,7 @@ test("after a cancelled failover, a missing home is used again when its disk ret
   cluster.report(cluster.first("db"), TaskState.FAILED);
   cluster.silent.add("b");
   await cluster.ok("failover data --detach");
-  await cluster.ok("cancel data");
+  assert.match(await cancel(cluster), /^0 Cancelled/);
   cluster.setDisk("a.data", disk);
   await recover(cluster);
   assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);

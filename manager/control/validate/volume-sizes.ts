@@ -1,0 +1,38 @@
+// Rejects a larger size for a volume that has no home, because only a home grows.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { printBytes } from "../../../proto/base/units.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
+import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { rejectsMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { ownersOf } from "../../volumes/backups/users.ts";
+import { VolumeNames } from "../../volumes/names.ts";
+import { homedMounts } from "../../volumes/uses.ts";
+
+/** Throws FailedPrecondition. A size that the service already has may stay, whatever its volumes have. */
+export function checkVolumeSizes(view: ReadTx, spec: NormalizedServiceSpec, before?: NormalizedService): void {
+  if (before === undefined) return;
+  const homed = homedMounts({ ...before, spec }).map(({ source }) => source);
+  for (const mount of spec.task.container.mounts) {
+    const toBytes = sizedOptionsOf(mount)?.capacityBytes ?? 0;
+    const earlier = before.spec.task.container.mounts.filter(({ source }) => source === mount.source);
+    const isRaised = earlier.length > 0 && earlier.every((m) => (sizedOptionsOf(m)?.capacityBytes ?? 0) < toBytes);
+    if (!isRaised || homed.includes(mount.source) || storageKindOf(mount) !== "local") continue;
+    const names = new VolumeNames(view, ({ id }) => (id === before.id ? [mount] : []));
+    for (const node of view.nodes.all().filter((each) => meetsPlacement(each, spec.task.placement))) {
+      const usersOf = names.on(node);
+      for (const copy of view.volumes.byNode(node.id).filter(({ name }) => usersOf(name).length > 0)) {
+        const bytes = copy.disk?.capacityBytes ?? 0;
+        if (bytes === 0 || bytes >= toBytes || !isPrimary(copy) || rejectsMount(copy, mount)) continue;
+        // A stack gives the size to all of a volume's services, and the one with the home grows it.
+        if (ownersOf(view, copy.name).some(({ service }) => service.id !== before.id)) continue;
+        throw preconditionError(
+          `volume ${copy.name} on ${copy.hostname} cannot grow from ${printBytes(bytes)} to ${printBytes(toBytes)}, because no single replica or slot of service ${spec.name} is its writer: keep the size, or mount a new volume and copy the data`,
+        );
+      }
+    }
+  }
+}

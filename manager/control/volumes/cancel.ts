@@ -1,0 +1,101 @@
+// `volume cancel` for moves, failovers and growths. It succeeds only once the operation can have no effect.
+
+import { childSignal } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import { printBytes } from "../../../proto/base/units.ts";
+import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
+import type { CancelVolumeOperationRequest, CancelVolumeOperationResponse } from "../../../proto/gen/volumes.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { CANCELLED_ERROR } from "../../../proto/model/volume/move.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { createJob } from "../../volumes/jobs.ts";
+import { awaitsCancellation, awaitsPromotion, cancelFailover } from "../../volumes/replicas/cancel-failover.ts";
+import { CONFIRM_MS, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "../../volumes/replicas/size-check.ts";
+import { committedChanges } from "../streams/changes.ts";
+import { cancelVolumeMove } from "./move.ts";
+
+interface CancelDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Throws unless the caller may cancel the copy's growth. */
+  readonly admitGrowth?: (view: ReadTx, home: NormalizedVolumeCopy) => void;
+}
+
+/** Throws FailedPrecondition if it is too late, or if the node does not respond. The cancellation then stays requested. */
+export async function cancelOperation(
+  deps: CancelDeps,
+  { kind, volume }: CancelVolumeOperationRequest,
+  signal: AbortSignal,
+): Promise<CancelVolumeOperationResponse> {
+  const { clock, store } = deps;
+  checkVolumeName(volume);
+  const copies = await store.update((tx) => requestCancellation(deps, tx, { kind, volume }));
+  const isCancelled = kind === "growth" ? isGrowthCancelled : isFailoverCancelled;
+  const hosts = copies.map(({ hostname }) => hostname).join(", ");
+  const pending = `the ${kind} of volume ${volume} is still pending, because ${hosts} does not respond and may have finished it: "tsswarm volume operations" lists it until the node responds or is removed`;
+  const waiting = childSignal(signal);
+  const cancelTimer = clock.after(CONFIRM_MS, () => waiting.abort(preconditionError(pending)));
+  try {
+    const changes = committedChanges(store, waiting.signal);
+    while (!copies.every((copy) => isCancelled(store.view(), copy))) await changes.next();
+    return {};
+  } finally {
+    cancelTimer();
+    waiting.abort(new SwarmError("Cancelled", "the wait has ended"));
+    waiting.release();
+  }
+}
+
+/** Returns the copies whose nodes may have to confirm it, as they were before. */
+function requestCancellation(
+  deps: CancelDeps,
+  tx: WriteTx,
+  { kind, volume }: CancelVolumeOperationRequest,
+): readonly NormalizedVolumeCopy[] {
+  if (kind === "move") {
+    cancelVolumeMove(tx, { name: volume, fromRef: "" });
+    return [];
+  }
+  const replica = tx.volumes.byName(volume).find(awaitsPromotion);
+  if (kind === "failover" && replica !== undefined) {
+    cancelFailover(tx, replica);
+    return [replica];
+  }
+  const homes = tx.volumes.byName(volume).filter((copy) => pendingGrowthOf(tx, copy) !== undefined);
+  if (kind !== "growth" || homes.length === 0)
+    throw new SwarmError("NotFound", `volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
+  for (const home of homes) abortGrowth(deps, tx, home);
+  return homes;
+}
+
+/** Unless it is too late, the update pass then takes the size out of the service. */
+function abortGrowth({ admitGrowth, random }: CancelDeps, tx: WriteTx, home: NormalizedVolumeCopy): void {
+  admitGrowth?.(tx, home);
+  const job = pendingGrowthOf(tx, home);
+  if (job === undefined || !mayGrow(job, home)) return;
+  const failed = { state: VolumeJobStatus_State.FAILED, error: CANCELLED_ERROR, changedAtMs: tx.atMs };
+  tx.volumeJobs.update({ ...job, status: { ...job.status, ...failed } });
+  const earlier = sizeCheckOf(tx, home);
+  if (earlier !== undefined) tx.volumeJobs.remove(earlier.id);
+  createJob(tx, { ...sizeCheckFor(home), id: newId(random) });
+}
+
+function isGrowthCancelled(view: ReadTx, before: NormalizedVolumeCopy): boolean {
+  const bytes = view.volumes.get(before.id)?.disk?.capacityBytes ?? 0;
+  if (bytes > (before.disk?.capacityBytes ?? 0))
+    throw preconditionError(`it is too late to cancel: volume ${before.name} has grown to ${printBytes(bytes)}`);
+  return sizeCheckOf(view, before) === undefined;
+}
+
+function isFailoverCancelled(view: ReadTx, { hostname, id, name }: NormalizedVolumeCopy): boolean {
+  const copy = view.volumes.get(id);
+  if (copy?.activation === undefined) return true;
+  if (awaitsCancellation(copy)) return false;
+  throw preconditionError(`it is too late to cancel: volume ${name} fails over to ${hostname}`);
+}
