@@ -74,7 +74,13 @@ import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 /** Each kind's object type and secondary indexes. `tx.services` reads and writes the kind `service`. */
 interface Types {
   readonly cluster: { readonly object: NormalizedCluster; readonly lookups: unknown };
-  readonly node: { readonly object: NormalizedNode; readonly lookups: unknown };
+  readonly node: {
+    readonly object: NormalizedNode;
+    readonly lookups: {
+      /** The key "unreported" finds the nodes with `volumesUnreported`. */
+      readonly byVolumeState: string;
+    };
+  };
   readonly joinToken: { readonly object: NormalizedJoinToken; readonly lookups: { readonly byHash: string } };
   readonly network: {
     readonly object: NormalizedNetwork;
@@ -93,7 +99,12 @@ interface Types {
   };
   readonly volume: {
     readonly object: NormalizedVolumeCopy;
-    readonly lookups: { readonly byName: string; readonly byNode: string };
+    readonly lookups: {
+      readonly byName: string;
+      readonly byNode: string;
+      /** By the names in `homeOf` and `needs`. */
+      readonly byServiceName: string;
+    };
   };
   readonly volumeMove: { readonly object: NormalizedVolumeMove; readonly lookups: { readonly bySource: string } };
   readonly backupDestination: {
@@ -213,7 +224,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       "rootCa.joinTokenManager": "shown to operators",
     },
   },
-  node: { message: Node, normalize: normalizeNode, lookups: {}, secrets: {} },
+  node: {
+    message: Node,
+    normalize: normalizeNode,
+    lookups: { byVolumeState: by(({ volumesUnreported }) => (volumesUnreported ? "unreported" : "")) },
+    secrets: {},
+  },
   network: {
     message: Network,
     normalize: normalizeNetwork,
@@ -237,7 +253,15 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   volume: {
     message: VolumeCopy,
     normalize: withMeta,
-    lookups: { byName: by(({ name }) => name), byNode: by(({ nodeId }) => nodeId) },
+    lookups: {
+      byName: by(({ name }) => name),
+      byNode: by(({ nodeId }) => nodeId),
+      byServiceName: {
+        keyOf: ({ homeOf, needs }) => [...new Set([...homeOf, ...needs.map(({ service }) => service)])],
+        isSame: (a, { b }) => a.homeOf === b.homeOf && a.needs === b.needs,
+        requestedKey: (name) => name,
+      },
+    },
     secrets: {},
   },
   volumeMove: {

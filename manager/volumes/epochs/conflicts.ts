@@ -25,8 +25,8 @@ export function mayReportVolumes({ description: { engineVersion } }: NormalizedN
 /** Says why no home can be trusted yet. Only the restore's hold waits for nodes that are down. */
 export function awaitedReports(tx: ReadTx): string | undefined {
   const awaited = tx.nodes
-    .all()
-    .filter((node) => node.volumesUnreported && node.status.state !== NodeStatus_State.DOWN && mayReportVolumes(node));
+    .byVolumeState("unreported")
+    .filter((node) => node.status.state !== NodeStatus_State.DOWN && mayReportVolumes(node));
   if (awaited.length === 0) return undefined;
   return `the restore is waiting for a volume report from ${shortList(awaited.map(nodeName).sort(), NAMED_MAX)}`;
 }

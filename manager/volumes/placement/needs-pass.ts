@@ -30,9 +30,7 @@ export class NeedsPass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    for (const { homeOf, id, needs } of this.#services.size > 0 ? tx.volumes.all() : [])
-      if ([...homeOf, ...needs.map(({ service }) => service)].some((name) => this.#services.has(name)))
-        this.#copies.add(id);
+    for (const name of this.#services) for (const { id } of tx.volumes.byServiceName(name)) this.#copies.add(id);
     this.#services.clear();
     if (this.#copies.size === 0) return null;
     if (!tx.allows(VOLUME_PLACEMENT)) return now + UPGRADE_CHECK_MS;
