@@ -17,20 +17,27 @@ import { epochJobsOf } from "./jobs.ts";
  */
 export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   if (copy.disk === undefined && copy.activation === undefined && copy.retirement === undefined) return undefined;
-  if (awaitsActivation(copy)) return whyPending(tx, copy);
+  if (awaitsOperation(tx, copy))
+    return awaitsActivation(copy)
+      ? `it is waiting for ${hostOf(tx, copy)} to activate volume ${copy.name}`
+      : `it is waiting for the move of volume ${copy.name}`;
+  if (awaitsActivation(copy)) return whyNotActivated(tx, copy);
   const { name } = copy;
   const host = hostOf(tx, copy);
   const where = `volume ${name} on ${host}`;
   const state = diskStateOf(copy);
   if (state === VolumeDisk_State.REPLICA) return `${where} is a replica`;
-  if (state === VolumeDisk_State.SEALED)
-    return operationOn(tx, name)?.kind === "move"
-      ? `it is waiting for the move of volume ${name}`
-      : `${where} was locked by a move that may have finished`;
+  if (state === VolumeDisk_State.SEALED) return `${where} was locked by a move that may have finished`;
   if (state === VolumeDisk_State.RETIRED || isOutdated(tx, copy)) return `${where} was replaced by a newer copy`;
   const twin = relativesOf(tx, copy).find((other) => isTwin(tx, other) && epochOf(other) === epochOf(copy));
   if (twin === undefined || rejoinedCopyOf(tx, copy) !== undefined) return undefined;
   return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}`;
+}
+
+/** Whether the copy is blocked by an activation or a move that needs no operator. */
+export function awaitsOperation(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  if (awaitsActivation(copy)) return whyNotActivated(tx, copy) === undefined;
+  return diskStateOf(copy) === VolumeDisk_State.SEALED && operationOn(tx, copy.name)?.kind === "move";
 }
 
 /** Whether a newer copy is known to have replaced this one. No task's history makes it a home again. */
@@ -49,14 +56,14 @@ function isTwin(tx: ReadTx, other: NormalizedVolumeCopy): boolean {
   return diskStateOf(other) === VolumeDisk_State.ACTIVE && !isGone;
 }
 
-function whyPending(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+function whyNotActivated(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const host = hostOf(tx, copy);
   const node = tx.nodes.get(copy.nodeId);
   const failed = `volume ${copy.name} cannot be activated on ${host}`;
   if (node === undefined) return `${failed}, which was removed from the cluster`;
   if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down`;
   const error = activationErrorOf(tx, copy);
-  return error === "" ? `it is waiting for ${host} to activate volume ${copy.name}` : `${failed}: ${error}`;
+  return error === "" ? undefined : `${failed}: ${error}`;
 }
 
 /** Why the latest attempt to activate the copy failed, or empty. */

@@ -6,10 +6,9 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
-import { needsOperator } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
-import { relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
+import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
 import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { hasReplicas, servicesOn } from "../replicas/desired.ts";
 import {
@@ -97,7 +96,7 @@ export function explainLost(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
 export function explainBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const reason = whyBlocked(tx, copy);
   const isSpare = relativesOf(tx, copy).some((other) => isHome(other) && (whyLost(tx, other) ?? whyBlocked(tx, other)));
-  return reason !== undefined && needsOperator(reason) && (isHome(copy) || !isSpare)
+  return reason !== undefined && !awaitsOperation(tx, copy) && (isHome(copy) || !isSpare)
     ? `${reason}: ${adviceFor(tx, copy)}`
     : reason;
 }

@@ -4,17 +4,13 @@ import type { NormalizedTask } from "../objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../task/state.ts";
 import { isPlaceholder } from "./move.ts";
 
-/** The prefix of the manager/volumes messages that need an operator's action. */
+/** The prefix of the manager/volumes messages that need an operator's action. Older leaders and CLIs rely on it. */
 const OBSTACLE = /^(volume|bind mount) \S/;
-
-export function needsOperator(reason: string): boolean {
-  return OBSTACLE.test(reason);
-}
 
 /** Why the task cannot be scheduled, if its data is the cause. The message names the volume, the node and the fixes. */
 export function volumeErrorOf({ desiredState, status }: NormalizedTask): string | undefined {
   const isUnplaced = wantsToRun(desiredState) && status.state < TaskState.ASSIGNED;
-  return isUnplaced && needsOperator(status.error) ? status.error : undefined;
+  return isUnplaced && OBSTACLE.test(status.error) ? status.error : undefined;
 }
 
 /** For an active task that runs without its data, says where the data is. */
