@@ -13,6 +13,7 @@ import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { staticNetworks } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { taskAtData } from "../volumes/per-node.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
 import { isAbandoned, mayHaveStaleCanaries, slotGroups } from "./canary/slots.ts";
 import { versionForNewSlot } from "./update/held-back.ts";
@@ -142,7 +143,8 @@ function vacate(
  * Returns the slots to remove: first slots without a running task, then those on the nodes with the most
  * replicas, then the highest numbers (SwarmKit's order). Data takes precedence. Slots with per-slot volumes are removed
  * from the highest down, so a replica count always has the same volumes, and the last replica is the one on its
- * volumes' home. A traffic canary that was given up goes before any other slot without data of its own.
+ * volumes' home, or else on their data. A traffic canary that was given up goes before any other slot without
+ * data of its own.
  */
 function surplus(
   tx: ReadTx,
@@ -162,9 +164,12 @@ function surplus(
   const hasSlotData = exclusiveMounts(service.spec).some(isPerSlot);
   if (hasSlotData || (pendingCanary(service.updateStatus) !== undefined && isCanaryInPlace(service)))
     ranked.sort((a, b) => a.slot.slot - b.slot.slot);
-  else if (hasExclusiveData(service.spec)) {
+  else {
+    const tasks = ranked.map(({ slot }) => slot.outgoing ?? slot.current);
+    const atData = taskAtData(tx, service, tasks)?.slot;
+    ranked.sort((a, b) => Number(b.slot.slot === atData) - Number(a.slot.slot === atData));
     const isAtHome = ({ current, outgoing }: Slot): number => Number(isHomeNodeOf(tx, service, outgoing ?? current));
-    ranked.sort((a, b) => isAtHome(b.slot) - isAtHome(a.slot));
+    if (hasExclusiveData(service.spec)) ranked.sort((a, b) => isAtHome(b.slot) - isAtHome(a.slot));
   }
   const abandoned = new Set(hasSlotData ? [] : held.filter((slot) => isAbandoned(service, slot)));
   ranked.sort((a, b) => Number(abandoned.has(a.slot)) - Number(abandoned.has(b.slot)));

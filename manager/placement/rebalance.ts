@@ -10,7 +10,7 @@ import {
   normalizeTask,
 } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
-import { staysWithData } from "../../proto/model/volume/storage.ts";
+import { mountSourceForSlot, staysWithData, volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -67,7 +67,11 @@ export function nextMove(
     if (load.node.description.diskNearlyFull) continue;
     if ((target === undefined || fuller(load, target) > 0) && acceptsAll(filters, load)) target = load;
   }
-  const [source] = sources;
+  // The scheduler would put a node's last task back on its data.
+  const mounts = volumePolicyOf(view.clusters.all()[0], service.spec) === "wait" ? sample.spec.container.mounts : [];
+  const copies = mounts.flatMap((mount) => view.volumes.byName(mountSourceForSlot(mount, sample)));
+  const filled = new Set(copies.filter(({ hasData, shared }) => hasData && !shared).map(({ nodeId }) => nodeId));
+  const source = sources.find((load) => load.tasksOf(service.id) > 1 || !filled.has(load.node.id));
   if (source === undefined || target === undefined || source === target) return undefined;
   const reason = reasonOf(service, { source, target });
   const task = up.find(({ nodeId }) => nodeId === source.node.id);

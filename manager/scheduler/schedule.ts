@@ -48,6 +48,8 @@ interface NodeSource {
   readonly next: () => NodeLoad | undefined;
   readonly taken: () => void;
   readonly nothing: () => string;
+  /** Whether a new source may have more nodes once this one has none. */
+  readonly isPartial: () => boolean;
 }
 
 export class SchedulePass implements Pass {
@@ -105,8 +107,12 @@ export class SchedulePass implements Pass {
         this.#groups.forget(id);
         continue;
       }
-      requested ??= this.#findNodes(tx, task, run);
-      const load = requested.next();
+      let load = requested?.next();
+      if (requested === undefined || (load === undefined && requested.isPartial())) {
+        if (requested !== undefined && run.looks >= NODE_CHECKS_MAX) return false;
+        requested = this.#findNodes(tx, task, run);
+        load = requested.next();
+      }
       if (load === undefined) {
         const note = requested.nothing();
         if (isParked && (task.status.error === note || waitsForPredecessor(tx, task))) return true;
@@ -152,7 +158,8 @@ export class SchedulePass implements Pass {
       counted = chooser.looks;
       return load;
     };
-    return { next, taken: () => chooser.taken(), nothing };
+    const isPartial = (): boolean => ofVolumes?.isPartial === true && reason === undefined;
+    return { next, taken: () => chooser.taken(), nothing, isPartial };
   }
 
   /** Returns false if the transaction is full. */

@@ -18,6 +18,7 @@ import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
+import { awaitedData, firstChoices } from "./per-node.ts";
 import { choices } from "./remedies/options.ts";
 import { adviceText, removal } from "./remedies/remedies.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
@@ -30,6 +31,8 @@ export interface VolumeFilter extends Filter {
    * Returns the reason if the task's data is why it has no node. This replaces the usual "no suitable node" message.
    */
   readonly obstacle: () => string | undefined;
+  /** It accepts each node for one task only. Further tasks of the group need a new filter. */
+  readonly isPartial?: boolean;
 }
 
 interface FilterContext {
@@ -60,11 +63,12 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
   const restoring = awaitedRestore(tx, task);
   if (restoring !== undefined) return nowhere(restoring);
-  const unreported = usesOf(service, task).length === 0 ? undefined : awaitedReports(tx);
-  if (unreported !== undefined) return nowhere(unreported);
+  const unreported = awaitedReports(tx);
+  if (unreported !== undefined && (usesOf(service, task).length > 0 || awaitedData(tx, service, task).length > 0))
+    return nowhere(unreported);
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
-  const reason = blockedRequirement(tx, requirementsOf(tx, service, task));
+  const reason = blockedRequirement(tx, awaitedData(tx, service, task));
   return reason === undefined ? avoiding({ ...requested, service }, blocked) : nowhere(reason);
 }
 
@@ -90,7 +94,7 @@ function avoiding(question: FilterContext, blocked: ReadonlyMap<string, string>)
 function byData(question: FilterContext): VolumeFilter | undefined {
   const { tx, service, task } = question;
   const uses = usesOf(service, task);
-  if (uses.length === 0) return undefined;
+  if (uses.length === 0) return dataFirst(question);
   const requirements = requirementsOf(tx, service, task);
   if (waitsForVolumes(tx, service)) {
     const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);
@@ -99,6 +103,31 @@ function byData(question: FilterContext): VolumeFilter | undefined {
   }
   const isBound = requirements.length > 0 && isWorthWaiting(question, requirements);
   return isBound ? onlyWithData(question, { uses: [], requirements }) : preferred(question, uses, () => true);
+}
+
+/** For replicas that have a copy on each node. */
+function dataFirst(question: FilterContext): VolumeFilter | undefined {
+  const { tx, book, service, task, filters } = question;
+  const requirements = awaitedData(tx, service, task);
+  // A predecessor that is stopping may still hold the port or the reservation.
+  const stopping = tx.tasks
+    .bySlot(task)
+    .find((each) => !wantsToRun(each.desiredState) && !isTerminal(each.status.state));
+  const fits = (nodeId: string): boolean => {
+    const load = book.get(nodeId);
+    if (load === undefined || load.isFaulty(service.id, task.meta.createdAtMs)) return false;
+    return satisfies(requirements, nodeId) && acceptsAll(filters, load);
+  };
+  const ids = book.without(task.desiredState === TaskState.READY ? stopping : undefined, () =>
+    firstChoices(tx, question, fits),
+  );
+  if (ids.length === 0 && requirements.length === 0) return undefined;
+  const rest = ids.length === 0 ? onlyWithData(question, { uses: [], requirements }) : only(() => true);
+  const nodeIds = ids.length === 0 ? requirements.flatMap(({ copies }) => copies.map(({ nodeId }) => nodeId)) : ids;
+  const counts = new Map(nodeIds.map((id) => [id, book.get(id)?.tasksOf(service.id)]));
+  const accepts = (load: NodeLoad): boolean =>
+    counts.get(load.node.id) === load.tasksOf(service.id) && rest.accepts(load);
+  return { ...rest, accepts, isPartial: true };
 }
 
 function nowhere(reason: string): VolumeFilter {

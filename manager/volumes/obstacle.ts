@@ -17,6 +17,7 @@ import type { Rejection } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, hostOf } from "./copies.ts";
 import { drainFailureOf, followsMove } from "./moves/holds.ts";
+import { awaitedData } from "./per-node.ts";
 import { needsOf } from "./placement/rule.ts";
 import { plannedTask } from "./placement/slots.ts";
 import { choices, moves } from "./remedies/options.ts";
@@ -36,7 +37,7 @@ export function waitsForVolumes(tx: ReadTx, service: NormalizedService): boolean
 
 /** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
 export function isHeldByVolume(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
-  const requirements = requirementsOf(tx, service, nextTaskOf(service, task.slot));
+  const requirements = awaitedData(tx, service, nextTaskOf(service, task.slot));
   if (requirements.length === 0 || !waitsForVolumes(tx, service)) return false;
   const hasData = hasStarted(task) || requirements.some(({ copies }) => copies.some((copy) => copy.hasData));
   return hasData && obstacleOf(tx, service, requirements) !== undefined;

@@ -18,6 +18,7 @@ import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, hostOf, isHome } from "./copies.ts";
 import { nodesOf, obstacleOf, waitsForVolumes } from "./obstacle.ts";
+import { awaitedData } from "./per-node.ts";
 import { choices, nodeArgument } from "./remedies/options.ts";
 import { adviceFor, adviceText } from "./remedies/remedies.ts";
 import { sizedWarnings } from "./replicas/warnings.ts";
@@ -39,9 +40,7 @@ export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonl
 }
 
 function unavailable(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
-  const requirements = requirementsOf(view, service, task).filter(({ copies }) =>
-    copies.some(({ hasData }) => hasData),
-  );
+  const requirements = awaitedData(view, service, task).filter(({ copies }) => copies.some(({ hasData }) => hasData));
   const obstacle = obstacleOf(view, service, requirements);
   if (obstacle === undefined) return [];
   if (waitsForVolumes(view, service))

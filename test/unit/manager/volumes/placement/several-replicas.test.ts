@@ -1,0 +1,168 @@
+// Under the policy `wait`, replicas that share a volume name go to the data first, and further ones start empty.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { forgetVolume } from "../../../../../manager/control/volumes/forget.ts";
+import { homeWarnings } from "../../../../../manager/volumes/warnings.ts";
+import { defined } from "../../../../../proto/base/assert.ts";
+import { RecoveredVolume, Recovery, RecoveryBackup } from "../../../../../proto/gen/recovery.ts";
+import { ServiceSpec, UpdateConfig_Order, VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { type SpecOptions, VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
+
+const DATA = local("data");
+const { autoscale } = ServiceSpec.create({ autoscale: { min: 1, max: 3 } });
+
+/** Without its data, the scheduler would choose the nodes in alphabetical order. */
+function web(options: SpecOptions, cluster = withData("c")): VolumeCluster {
+  cluster.exempt.add("web");
+  cluster.createService("web", specOf("web", [DATA], options));
+  return cluster;
+}
+
+function withData(nodeIds: string): VolumeCluster {
+  const cluster = new VolumeCluster();
+  for (const id of nodeIds) cluster.addCopy("data", id);
+  cluster.nowMs += 1_000;
+  return cluster;
+}
+
+function nodesOf(cluster: VolumeCluster): string {
+  cluster.settle();
+  const ids = cluster.running("web").map(({ nodeId }) => nodeId);
+  return ids.sort().join("");
+}
+
+test("replicas take the copies with data first, and the others spread", () => {
+  assert.equal(nodesOf(web({ replicas: 2 })), "ac");
+  assert.equal(nodesOf(web({ replicas: 2 }, withData("bc"))), "bc");
+  assert.equal(nodesOf(web({ replicas: 6 })), "aabbcc");
+  assert.equal(nodesOf(web({ replicas: 2, onVolumeUnavailable: VolumePolicy.EMPTY })), "ab");
+  assert.equal(nodesOf(web({ mode: { $case: "global", value: {} } })), "abc");
+});
+
+for (const [name, order] of Object.entries({
+  start: UpdateConfig_Order.START_FIRST,
+  stop: UpdateConfig_Order.STOP_FIRST,
+}))
+  test(`an autoscaled service keeps its data through scaling and ${name}-first updates`, () => {
+    const cluster = web({ autoscale, update: { ...specOf("web", []).update, order } });
+    assert.equal(nodesOf(cluster), "c");
+    cluster.scale("web", 2);
+    assert.equal(nodesOf(cluster), "ac");
+    cluster.addCopy("data", "a");
+    cluster.forceUpdate("web");
+    assert.equal(nodesOf(cluster), "ac");
+    cluster.scale("web", 1);
+    assert.equal(nodesOf(cluster), "c");
+    cluster.newLeader();
+    cluster.forceUpdate("web");
+    assert.equal(nodesOf(cluster), "c");
+  });
+
+for (const options of [{}, { autoscale }])
+  test(`scaling down keeps the replica on the oldest data (autoscaled: ${"autoscale" in options})`, () => {
+    const cluster = web({ ...options, replicas: 3 }, withData(""));
+    assert.equal(nodesOf(cluster), "abc");
+    cluster.addCopy("data", "c");
+    cluster.nowMs += 1_000;
+    cluster.addCopy("data", "a");
+    cluster.scale("web", 2);
+    assert.equal(nodesOf(cluster), "ac");
+    cluster.scale("web", 1);
+    assert.equal(nodesOf(cluster), "c");
+  });
+
+test("scaling up and down does not switch to an older copy that has come back", () => {
+  const cluster = web({ autoscale });
+  cluster.lose("c");
+  assert.equal(nodesOf(cluster), "a");
+  cluster.addCopy("data", "a");
+  cluster.bringBack("c");
+  cluster.nowMs += 1_000;
+  cluster.scale("web", 2);
+  assert.equal(nodesOf(cluster), "ac");
+  cluster.scale("web", 1);
+  assert.equal(nodesOf(cluster), "a");
+});
+
+test("scaling up does not get around a lost home, until it is forgotten", () => {
+  const cluster = web({});
+  assert.equal(nodesOf(cluster), "c");
+  cluster.removeNode("c");
+  cluster.scale("web", 2);
+  assert.equal(nodesOf(cluster), "");
+  assert.match(cluster.reasonOf("web"), /^volume data is on .*"tsswarm volume forget data"/);
+  cluster.commit((tx) => forgetVolume(tx, { name: "data", nodeRef: "", dryRun: false }));
+  assert.equal(nodesOf(cluster), "ab");
+});
+
+test("a service that has spread from its home no longer depends on it", () => {
+  const cluster = web({});
+  assert.equal(nodesOf(cluster), "c");
+  cluster.scale("web", 3);
+  assert.equal(nodesOf(cluster), "abc");
+  cluster.addCopy("data", "a", { hasData: false });
+  cluster.removeNode("c");
+  assert.equal(nodesOf(cluster), "aab");
+  for (const task of cluster.running("web")) cluster.report(task, TaskState.FAILED);
+  assert.equal(nodesOf(cluster), "aab");
+});
+
+test("only a service that sets the policy itself waits for a plain copy", () => {
+  for (const onVolumeUnavailable of [VolumePolicy.DEFAULT, VolumePolicy.WAIT]) {
+    const cluster = web({ replicas: 2, onVolumeUnavailable });
+    cluster.lose("c");
+    assert.equal(nodesOf(cluster), onVolumeUnavailable === VolumePolicy.WAIT ? "" : "ab");
+    cluster.bringBack("c");
+    assert.equal(nodesOf(cluster), onVolumeUnavailable === VolumePolicy.WAIT ? "ac" : "ab");
+  }
+});
+
+test("the last replica keeps running if its successor would wait", () => {
+  const cluster = web({ autoscale, onVolumeUnavailable: VolumePolicy.WAIT });
+  assert.equal(nodesOf(cluster), "c");
+  const { task } = specOf("web", [DATA], { constraints: ["node.id==a"] });
+  cluster.updateService("web", (spec) => ({ ...spec, task }));
+  assert.equal(nodesOf(cluster), "c");
+  assert.match(cluster.reasonOf("web"), /constraints exclude/);
+});
+
+test("rebalancing leaves a node's last replica with its data", () => {
+  const cluster = web({ replicas: 2 });
+  cluster.start("other", [], { replicas: 4, constraints: ["node.id==c"] });
+  cluster.commit((tx) => tx.services.update({ ...cluster.service("web"), movesLeft: 3 }));
+  assert.deepEqual([nodesOf(cluster), cluster.tasksOf("web").length], ["ac", 2]);
+});
+
+test("replicas wait for a restored volume, as the plan says, and ignore a stray one", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.addBackup({ volume: "data" });
+  await cluster.ok("restore data --node c");
+  cluster.setDisk("b.data", {});
+  cluster.lose("c");
+  web({ replicas: 2 }, cluster);
+  assert.match(homeWarnings(cluster.view, cluster.service("web").spec).join(), /will wait, because volume data/);
+  await cluster.pass();
+  assert.match(cluster.reasonOf("web"), /^volume data is on host-c, which is down/);
+  cluster.bringBack("c");
+  await cluster.pass();
+  assert.deepEqual(nodesOf(cluster), "bc");
+});
+
+test("in a recovery, replicas wait for each host's copy and then start there", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.addBackup({ volume: "data" });
+  const backup = RecoveryBackup.create({ id: cluster.backups[0]?.id ?? "", destination: "disk" });
+  const volumes = ["host-b", "host-c"].map((hostname) => RecoveredVolume.create({ name: "data", hostname, backup }));
+  const recovery = Recovery.create({ volumes });
+  cluster.commit((tx) => tx.clusters.update({ ...defined(tx.clusters.all()[0], "the cluster"), recovery }));
+  cluster.lose("c");
+  web({ replicas: 2 }, cluster);
+  await cluster.pass();
+  assert.match(cluster.reasonOf("web"), /waiting for the recovery of volume data/);
+  cluster.bringBack("c");
+  await cluster.pass(60_000);
+  assert.deepEqual(nodesOf(cluster), "bc");
+});
