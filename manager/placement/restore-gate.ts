@@ -14,6 +14,7 @@ import {
   isUnidentified,
   keptTasks,
   mayMoveHome,
+  ranSinceRestore,
   unreportedNodes,
 } from "../../proto/model/restore.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
@@ -74,7 +75,7 @@ export class RestoreGate {
       .bySlot(task)
       .filter(({ kept, status }) => kept === undefined && status.state >= TaskState.ASSIGNED)
       .sort((a, b) => a.generation - b.generation);
-    if (earlier.some((each) => this.#ranSinceRestore(each))) return undefined;
+    if (earlier.some((each) => ranSinceRestore(this.#hold, each))) return undefined;
     const { applying, unknownNodes } = this.#hold;
     const suspect = live.find(
       (kept) => isUnidentified(kept) && (hasData || applying || mayFollow(kept, earlier.at(-1))),
@@ -113,12 +114,6 @@ export class RestoreGate {
         ports.some((port) => port.publishedPort === taken.publishedPort && port.protocol === taken.protocol),
       )
     );
-  }
-
-  /** The lost manager cannot have replaced a task that was still running at the restore. */
-  #ranSinceRestore({ endedAtMs, nodeId, status }: NormalizedTask): boolean {
-    if (this.#hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
-    return !isTerminal(status.state) || endedAtMs >= this.#hold.restoredAtMs;
   }
 
   #waitsFor(kept: NormalizedTask, relation: string): string {

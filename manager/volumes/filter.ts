@@ -16,6 +16,7 @@ import { awaitedRestore } from "./backups/restores.ts";
 import { copyId, hostOf } from "./copies.ts";
 import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
+import { mayBeNewest } from "./epochs/unconfirmed.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
 import { awaitedData, firstChoices } from "./per-node.ts";
@@ -66,6 +67,11 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   const unreported = awaitedReports(tx);
   if (unreported !== undefined && (usesOf(service, task).length > 0 || awaitedData(tx, service, task).length > 0))
     return nowhere(unreported);
+  const unsure = usesOf(service, task).find(({ name }) =>
+    tx.volumes.byName(name).some((copy) => mayBeNewest(tx, copy)),
+  );
+  if (unsure !== undefined)
+    return nowhere(`the restore must finish first, because volume ${unsure.name} may have a newer copy`);
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
   const reason = blockedRequirement(tx, awaitedData(tx, service, task));

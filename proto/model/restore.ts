@@ -4,7 +4,7 @@
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
 import type { NormalizedCluster, NormalizedNode, NormalizedTask } from "./objects.ts";
 import { storageKindOf } from "./volume/storage.ts";
-import { TaskState } from "./task/state.ts";
+import { TaskState, isTerminal } from "./task/state.ts";
 
 export const APPLY_COMMAND = "'tsswarm system restore --apply'";
 export const STATUS_COMMAND = "'tsswarm system restore --status'";
@@ -43,6 +43,12 @@ export function writesLocalVolume({ spec }: NormalizedTask): boolean {
 /** A kept task that was reported as stopped or stopping, until its volumes have been compared with their homes. */
 export function mayMoveHome({ desiredState, kept }: NormalizedTask): boolean {
   return kept !== undefined && desiredState === TaskState.SHUTDOWN;
+}
+
+/** The lost manager cannot have replaced a task that was still running at the restore. */
+export function ranSinceRestore(hold: RestoreHold, { endedAtMs, nodeId, status }: NormalizedTask): boolean {
+  if (hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
+  return !isTerminal(status.state) || endedAtMs >= hold.restoredAtMs;
 }
 
 /** The nodes that have not reported their tasks. Those that are `awaited` have not been declared down yet. */

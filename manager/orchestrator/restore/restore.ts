@@ -13,7 +13,7 @@ import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
-import { unconfirmedCopies } from "../../volumes/epochs/conflicts.ts";
+import { unconfirmedCopies } from "../../volumes/epochs/unconfirmed.ts";
 import { followKeptTasks } from "./homes.ts";
 import { isTerminated, wasAssigned } from "../slots.ts";
 
@@ -108,13 +108,13 @@ function endHold(tx: WriteTx, hold: RestoreHold, limit: number): boolean {
   if (awaited.length > 0 || (!hold.applying && down.length + hold.unknownNodes.length > 0)) return true;
   const kept = keptTasks(tx);
   if (kept.some((task) => wantsToRun(task.desiredState) || !isTerminated(tx, task))) return true;
-  for (const { id } of kept) {
-    if (!tx.fits(limit, [{ id }])) return false;
-    tx.tasks.remove(id);
-  }
   for (const copy of down.flatMap((node) => unconfirmedCopies(tx, node))) {
     if (!tx.fits(limit, [copy])) return false;
     tx.volumes.update(copy);
+  }
+  for (const { id } of kept) {
+    if (!tx.fits(limit, [{ id }])) return false;
+    tx.tasks.remove(id);
   }
   const ended = tx.clusters.all().map((cluster) => ({ ...cluster, restore: undefined }));
   if (!tx.fits(limit, ended)) return false;

@@ -57,18 +57,6 @@ export function withConflict(tx: ReadTx, node: NormalizedNode, copy: NormalizedV
   return homes.some(couldHaveMoved) ? { ...copy, stale: false, inConflict: true } : copy;
 }
 
-/**
- * Returns the records to write when the hold ends without the node's tasks. Only they show whether a service has switched
- * to a copy without an epoch, so its data counts as unknown when the node reports it.
- */
-export function unconfirmedCopies(tx: ReadTx, node: NormalizedNode): readonly NormalizedVolumeCopy[] {
-  return tx.volumes
-    .byNode(node.id)
-    .filter((copy) => copy.reported && !isHome(copy) && epochOf(copy) === 0 && copy.retirement === undefined)
-    .filter(({ name, shared }) => !shared && tx.volumes.byName(name).some(isHome))
-    .map((copy) => ({ ...copy, reported: false }));
-}
-
 /** The copies that may be newer than the home. */
 export function rivalsOf(tx: ReadTx, home: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
   return conflictsOf(tx, home.name).filter(

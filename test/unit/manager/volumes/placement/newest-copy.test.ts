@@ -204,6 +204,30 @@ for (const stale of [true, false])
       assert.deepEqual([cluster.first("db").nodeId, alertOf(cluster)], ["b", ""]);
     });
 
+for (const hasSurvived of [false, true])
+  test(`a plain copy on a node that is down holds back only a task that had ended (survived: ${hasSurvived})`, async () => {
+    const cluster = running(MOUNTS.plain);
+    cluster.addCopy("data", "b", { stale: true });
+    cluster.setDisk("b.data", {});
+    cluster.lose("b");
+    await dropVolumeWork(cluster.store);
+    cluster.newLeader();
+    if (!hasSurvived) cluster.report(cluster.first("db"), TaskState.ORPHANED);
+    cluster.nowMs += 60_000;
+    const restore = RestoreHold.create({ applying: true, unreportedNodeIds: ["b"], restoredAtMs: cluster.nowMs });
+    cluster.commit((tx) => tx.clusters.update({ ...defined(tx.clusters.all()[0], "the cluster"), restore }));
+    settle(cluster);
+    if (!hasSurvived) {
+      assert.match(cluster.reasonOf("db"), /^volume data has data on host-a, host-b.*"tsswarm volume use data host-a"/);
+      cluster.use("data", "host-a");
+      cluster.bringBack("b");
+      settle(cluster);
+    }
+    cluster.report(cluster.first("db"), TaskState.FAILED);
+    settle(cluster);
+    assert.deepEqual([cluster.first("db").nodeId, alertOf(cluster)], ["a", ""]);
+  });
+
 test("a newer copy on a node that the restored state lacks raises an alert when the node joins", async () => {
   const cluster = await restoreState({ backup: running(MOUNTS.plain), later: restoredOnB(MOUNTS.plain) });
   cluster.removeNode("b");
