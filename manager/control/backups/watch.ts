@@ -9,7 +9,7 @@ import { whyNotInstalling } from "../../volumes/backups/restore-download.ts";
 import { isRestoring, jobOf } from "../../volumes/backups/restores.ts";
 import { forDeployer, isRunning, runsAdminCommand } from "../../volumes/backups/runs.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
-import { hasSucceeded } from "../../volumes/jobs.ts";
+import { hasFailed, hasSucceeded } from "../../volumes/jobs.ts";
 import { findTestRun } from "../../volumes/restore-tests/runs.ts";
 import { committedChanges } from "../streams/changes.ts";
 import type { BackupDeps } from "./types.ts";
@@ -65,7 +65,9 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const job = restore === undefined ? view.volumeJobs.byOwner(id)[0] : jobOf(view, restore, "restore");
   const { doneBytes = 0, error = "", totalBytes = 0 } = job?.status ?? {};
   const isDownloaded = restore?.phase === Phase.DOWNLOADING && job !== undefined && hasSucceeded(job);
-  const ofJob = isDownloaded ? (whyNotInstalling(view, restore) ?? "") : error;
+  // The error of a failed job is reported as the result.
+  const obstacle = job !== undefined && hasFailed(job) ? "" : error;
+  const ofJob = isDownloaded ? (whyNotInstalling(view, restore) ?? "") : obstacle;
   const waiting = job === undefined && state !== undefined ? waitingFor(deps, state) : ofJob;
   return forCaller(deps, { state, restore, test, doneBytes, totalBytes, waiting });
 }

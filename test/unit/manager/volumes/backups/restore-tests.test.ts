@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { CHECKS } from "../../../../../manager/alerts/detect.ts";
 import { endBackupWork } from "../../../../../manager/backup/restore.ts";
+import { watchBackup } from "../../../../../manager/control/backups/watch.ts";
 import { CredentialSet } from "../../../../../manager/dispatcher/credential-set.ts";
 import { volumeFamilies } from "../../../../../manager/metrics/volumes.ts";
 import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
@@ -13,7 +14,7 @@ import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
 import { Recovery } from "../../../../../proto/gen/recovery.ts";
 import { ContainerSpec, Mount, Mount_Type, NamespaceMode } from "../../../../../proto/gen/specs.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
-import type { RestoreTestWork } from "../../../../../proto/gen/volume-jobs.ts";
+import { type RestoreTestWork, VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { normalizeRegistryCredential } from "../../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -277,4 +278,17 @@ test("a recovery holds back only the tests of the volumes that it awaits", async
     await cluster.pass(DAY_MS);
     assert.equal(cluster.view.restoreTests.all()[0]?.passed !== undefined, name === "logs");
   }
+});
+
+test("a failed job's error is not also reported as a reason to wait", async (t) => {
+  const cluster = await backedUp(t);
+  await pending(cluster);
+  const job = cluster.view.volumeJobs.all()[0] ?? assert.fail();
+  const waitingIn = async (state: VolumeJobStatus_State): Promise<string> => {
+    cluster.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, state, error: "locked" } }));
+    for await (const { waiting } of watchBackup(cluster.deps, job.ownerId, t.signal)) return waiting;
+    return assert.fail();
+  };
+  assert.equal(await waitingIn(VolumeJobStatus_State.RUNNING), "locked");
+  assert.equal(await waitingIn(VolumeJobStatus_State.FAILED), "");
 });
