@@ -2,17 +2,15 @@
 // know.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { BackupDestinationRequest } from "../../proto/gen/backup-control.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { SetRedisRequest } from "../../proto/gen/redis.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { DeployStackRequest } from "../../proto/gen/stacks.ts";
 import type { FeatureFinder } from "../../proto/model/feature-finder.ts";
-import { REDIS_WORKER_URL, features } from "../../proto/model/features.ts";
+import { features } from "../../proto/model/features.ts";
 import { type ReleaseInfo, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { TRAFFIC_CANARIES } from "../../proto/model/routes/features.ts";
 import { storedRouter, withKeptSettings } from "../../proto/model/service/kept-settings.ts";
-import { SFTP } from "../../proto/model/volume/features.ts";
 
 /** A unary call, or one message of a request stream. */
 interface Call {
@@ -20,25 +18,26 @@ interface Call {
   readonly request: unknown;
 }
 
-/** Maps calls that carry a spec to the spec's object kind. */
-const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
-  createService: "service",
-  updateService: "service",
-  planService: "service",
-  deployStack: "service",
-  createNetwork: "network",
-  updateNode: "node",
-  updateCluster: "cluster",
-  setBackupSchedule: "backupDestination",
-  restoreVolume: "volumeRestore",
-  addBackupDestination: "backupDestination",
-  updateBackupDestination: "backupDestination",
-  setRedis: "redisSetting",
+/** The kind of object that a request would store, and the parts of each that it sets. */
+type Stored = readonly [kind: string, ...objects: object[]];
+
+const STORED: Readonly<Partial<Record<keyof ControlService, (request: never) => Stored>>> = {
+  createService: (request) => ["service", specOf(request)],
+  updateService: (request) => ["service", specOf(request)],
+  planService: (request) => ["service", specOf(request)],
+  deployStack: ({ part }: DeployStackRequest) => ["service", ...(part?.services.map(specOf) ?? [])],
+  createNetwork: (request) => ["network", specOf(request)],
+  updateNode: (request) => ["node", specOf(request)],
+  updateCluster: (request) => ["cluster", specOf(request)],
+  setBackupSchedule: (request) => ["backupDestination", { schedules: [request] }],
+  restoreVolume: (request) => ["volumeRestore", request],
+  addBackupDestination: (request) => ["backupDestination", request],
+  updateBackupDestination: (request) => ["backupDestination", request],
+  setRedis: ({ workerUrl }: SetRedisRequest) => ["redisSetting", { workerUrl: workerUrl || undefined }],
 };
 
-function specsOf({ name, request }: Call): readonly (object | undefined)[] {
-  if (name !== "deployStack") return [(request as { readonly spec?: object }).spec];
-  return (request as DeployStackRequest).part?.services.map(({ spec }) => spec) ?? [];
+function specOf({ spec }: { readonly spec?: object | undefined }): object {
+  return { spec: spec && withoutResets(spec) };
 }
 
 /** An older leader has none of these settings, so a request to remove one loses nothing. */
@@ -52,17 +51,12 @@ export function checkLeaderSupports(
   leader: ReleaseInfo & { readonly addr: string },
   finder: FeatureFinder = features,
 ): void {
-  const kind = KINDS[call.name as keyof ControlService];
+  const [kind, ...objects] = STORED[call.name as keyof ControlService]?.(call.request as never) ?? [];
   if (kind === undefined) return;
   const hasCanary = (call.request as { readonly trafficCanary?: object }).trafficCanary !== undefined;
-  const hasWorkerUrl = ((call.request as Partial<SetRedisRequest>).workerUrl ?? "") !== "";
-  const unknown = specsOf(call)
-    .flatMap((spec) => finder.in(kind, { spec: spec && withoutResets(spec) }))
-    .concat(call.name === "setBackupSchedule" ? finder.in(kind, { schedules: [call.request] }) : [])
+  const unknown = objects
+    .flatMap((object) => finder.in(kind, object))
     .concat(hasCanary ? [TRAFFIC_CANARIES] : [])
-    .concat((call.request as Partial<BackupDestinationRequest>).repository?.ssh === undefined ? [] : [SFTP])
-    .concat(hasWorkerUrl ? [REDIS_WORKER_URL] : [])
-    .concat(kind === "volumeRestore" ? finder.in(kind, call.request as object) : [])
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(

@@ -31,6 +31,11 @@ export function printTimestamp(atMs: number): string {
   return new Date(atMs + eastMs).toISOString().replace(/\.\d+Z$/, eastMs === 0 ? "Z" : offset);
 }
 
+/** "2026-01-02T13:23:37Z" */
+export function printUtc(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+/, "");
+}
+
 /** Formats the earliest time that has data. Rounds up, so that a query for the printed time succeeds. */
 export function printEarliestTimestamp(fromMs: number): string {
   return printTimestamp(Math.ceil(fromMs / 1000) * 1000);

@@ -1,6 +1,7 @@
 // `tsswarm image history`.
 
 import type { Command } from "commander";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageStep } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
@@ -49,7 +50,7 @@ function rowOf(
   view: { readonly now: number; readonly isHuman: boolean; readonly truncate: boolean },
 ): Row {
   const by = createdBy.replaceAll("\t", " ");
-  const createdAt = new Date(createdAtMs).toISOString().replace(/\.\d+Z$/, "Z");
+  const createdAt = printUtc(createdAtMs);
   const since = createdAtMs <= EPOCH_MS ? "" : `${humanDuration(view.now - createdAtMs)} ago`;
   return {
     ID: imageId === "" ? "<missing>" : view.truncate ? imageId.replace(/^sha256:/, "").slice(0, 12) : imageId,

@@ -8,6 +8,7 @@ import {
   type NetworkDoctorResponse,
 } from "../../../proto/gen/control.ts";
 import type { Json } from "../../docker/json/value.ts";
+import { count } from "../format/count.ts";
 import { table } from "../format/table.ts";
 
 export function problemsOf({ findings }: NetworkDoctorResponse): readonly DoctorFinding[] {
@@ -102,10 +103,6 @@ function mtuText(mtu: number): string {
 
 export function latency(us: number | undefined): string {
   return us === undefined ? "-" : `${(us / 1_000).toFixed(us < 10_000 ? 2 : 0)}ms`;
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 function message(text: string): string {

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { JOIN_TOKENS } from "../../../proto/model/features.ts";
 import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
@@ -72,7 +73,7 @@ async function list(context: Context, options: ListOptions): Promise<void> {
     Role: token.role === NodeRole.MANAGER ? "manager" : "worker",
     Status: joinTokenState(token, nowMs),
     Uses: token.usesMax === 0 ? String(token.uses) : `${token.uses}/${token.usesMax}`,
-    ExpiresAt: new Date(token.expiresAtMs).toISOString().replace(/\.\d+/, ""),
+    ExpiresAt: printUtc(token.expiresAtMs),
     Labels: labelTexts(token.labels).join(","),
   }));
   const labels = tokens.map((token) => token.labels);

@@ -2,11 +2,11 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import type { IssuedCredential } from "../../../proto/gen/users.ts";
 import { type Context, warn } from "../context.ts";
 import type { ContextFile } from "../contexts/file.ts";
-import { timeText } from "./format.ts";
 
 /** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
 export function parsePeriod(text: string): number {
@@ -44,13 +44,13 @@ export async function printCredential(
       `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${recovery}`,
     );
   const [newest, ...earlier] = user?.credentials ?? [];
-  warn(context, `The credential of user ${ref} expires at ${timeText(newest?.expiresAtMs ?? 0)}.`);
+  warn(context, `The credential of user ${ref} expires at ${printUtc(newest?.expiresAtMs ?? 0)}.`);
   warn(
     context,
     "The context file holds its only private key. Keep it secret, and add it with `tsswarm context import`.",
   );
   if (earlier.length > 0)
-    warn(context, `Earlier credentials work until ${timeText(Math.max(...earlier.map((each) => each.expiresAtMs)))}.`);
+    warn(context, `Earlier credentials work until ${printUtc(Math.max(...earlier.map((each) => each.expiresAtMs)))}.`);
   if (user?.suspended === true)
     warn(context, `WARNING: user ${ref} is suspended until you run \`tsswarm user update --resume ${ref}\`.`);
 }

@@ -1,5 +1,6 @@
 // How `user ls` and `user inspect` display a user.
 
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
 import type { Json } from "../../docker/json/value.ts";
@@ -25,7 +26,7 @@ export function userRow(user: NormalizedUser, nowMs: number): Row {
     Stacks: spec.stacks.join(","),
     Status: statusOf(user, nowMs),
     Expires: leftMs > 0 ? `in ${span.toLowerCase()}` : `${span} ago`,
-    ExpiresAt: timeText(expiresAtMs),
+    ExpiresAt: printUtc(expiresAtMs),
   };
 }
 
@@ -35,8 +36,8 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
   return {
     ID: id,
     Version: { Index: meta.version },
-    CreatedAt: timeText(meta.createdAtMs),
-    UpdatedAt: timeText(meta.updatedAtMs),
+    CreatedAt: printUtc(meta.createdAtMs),
+    UpdatedAt: printUtc(meta.updatedAtMs),
     Spec: {
       Name: spec.name,
       Role: ROLE_NAMES[spec.role],
@@ -54,14 +55,9 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
     Status: statusOf(user, nowMs),
     Credentials: credentials.map(({ expiresAtMs, keyHash }) => ({
       KeyHash: keyHash,
-      ExpiresAt: timeText(expiresAtMs),
+      ExpiresAt: printUtc(expiresAtMs),
     })),
   };
-}
-
-/** RFC 3339, to the second. */
-export function timeText(atMs: number): string {
-  return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 function statusOf({ credentials, suspended, unconfirmed }: NormalizedUser, nowMs: number): string {

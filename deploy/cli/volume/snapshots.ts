@@ -1,6 +1,7 @@
 // `volume snapshots`: lists the snapshots of a volume on this node, or deletes a kept one.
 
 import type { Command } from "commander";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
@@ -35,5 +36,5 @@ export function addSnapshotsCommand(command: Command, context: Context): void {
 }
 
 function rowOf({ createdAtMs, id, kind, path }: VolumeSnapshot): Row {
-  return { ID: id, Kind: kind, CreatedAt: new Date(createdAtMs).toISOString().replace(/\.\d+/, ""), Path: path };
+  return { ID: id, Kind: kind, CreatedAt: printUtc(createdAtMs), Path: path };
 }

@@ -1,12 +1,13 @@
 // Advice names a backup by its time, because an age in a stored message would go stale. The age is added for display.
 
 import type { UnixMs } from "../../base/clock.ts";
+import { printUtc } from "../../base/timestamp.ts";
 import { humanDuration } from "../../base/units.ts";
 
 const BACKUP_TIME = /\(last backup (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\)/g;
 
 export function backupTimeText(atMs: UnixMs): string {
-  return `(last backup ${new Date(atMs).toISOString().replace(/\.\d+/, "")})`;
+  return `(last backup ${printUtc(atMs)})`;
 }
 
 export function withBackupAges(message: string, now: UnixMs): string {

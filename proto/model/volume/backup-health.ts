@@ -2,6 +2,7 @@
 // the CLI all use this rule.
 
 import type { UnixMs } from "../../base/clock.ts";
+import { printUtc } from "../../base/timestamp.ts";
 import { printDecimalBytes } from "../../base/units.ts";
 import type { ListedBackup } from "../../gen/backup-control.ts";
 import type { BackupState } from "../../gen/backups.ts";
@@ -57,7 +58,7 @@ export function shortBackupId(id: string): string {
 
 /** What tells one backup of a volume from another. */
 export function describeBackup({ createdAtMs, id, isDamaged, isOwn, node, sizeBytes }: ListedBackup): string {
-  const time = new Date(createdAtMs).toISOString().replace(/\.\d+/, "");
+  const time = printUtc(createdAtMs);
   const notes = `${isOwn ? "" : ", by an earlier or another cluster"}${isDamaged ? ", damaged" : ""}`;
   return `${shortBackupId(id)} (${time}, ${printDecimalBytes(sizeBytes)}, on ${node}${notes})`;
 }

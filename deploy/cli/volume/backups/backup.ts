@@ -1,6 +1,7 @@
 // `volume backup`: runs a backup and waits for it, or stores a schedule.
 
 import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";
 import type { PreCommand } from "../../../../proto/gen/backup-specs.ts";
@@ -64,7 +65,7 @@ export async function backUp(context: Context, name: string | undefined, options
   const control = await context.control();
   const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
   const what = `backups of ${backupSubject(request)} to ${destination}`;
-  const first = new Date(nextAtMs).toISOString().replace(".000", "");
+  const first = printUtc(nextAtMs);
   if (cron === "") print(context, `Removed the schedule for ${what}. Existing backups are kept.`);
   else print(context, `Scheduled ${what}, keeping ${printRetention(keep)}. The next one starts at ${first}.`);
   warnAll(context, warnings);

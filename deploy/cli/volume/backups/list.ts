@@ -2,6 +2,7 @@
 
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { shortList } from "../../../../proto/base/short-list.ts";
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
@@ -96,7 +97,7 @@ export function nextTime(atMs: number, nowMs: number): string {
 
 function backupRow(backup: ListedBackup, { trunc }: BackupListOptions): Row {
   return {
-    CreatedAt: new Date(backup.createdAtMs).toISOString().replace(/\.\d+/, ""),
+    CreatedAt: printUtc(backup.createdAtMs),
     Destination: backup.destination,
     ID: trunc ? shortBackupId(backup.id) : backup.id,
     Node: sanitizeLine(backup.node),

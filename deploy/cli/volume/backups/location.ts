@@ -1,13 +1,13 @@
 // The flags that say where a repository is and what opens it. Secrets are read only from files or standard input.
 
 import type { Command } from "commander";
-import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import { SFTP } from "../../../../proto/model/volume/features.ts";
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
+import { checkDaemonSupports } from "../../daemon-feature.ts";
 import { readContent } from "../../secrets/content.ts";
 
 export interface LocationOptions {
@@ -53,22 +53,13 @@ export async function readRepository(
   // An update would keep the stored key, and report success.
   if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
     throw invalid("--ssh-key-file and --host-key must not be empty");
-  if (hasSsh) await requireSftp(context);
+  if (hasSsh) await checkDaemonSupports(context, SFTP);
   return BackupRepository.create({
     ...{ url: urlOf(location, options), accessKeyId, region },
     secretAccessKey: await read(secretAccessKeyFile, "secret access key"),
     caPem: await read(caFile, "CA file"),
     ssh: hasSsh ? ssh : undefined,
   });
-}
-
-/** An older daemon would drop the keys. */
-async function requireSftp(context: Context): Promise<void> {
-  const { version } = await (await context.local()).version({}, { signal: context.signal });
-  if (levelOfVersion(version) < SFTP.level)
-    throw preconditionError(
-      `${SFTP.what} needs tsswarm ${firstReleaseOfLevel(SFTP.level)} or later, but this daemon runs ${version}: upgrade it`,
-    );
 }
 
 /** Errors do not repeat the text, which may hold credentials. */

@@ -2,12 +2,14 @@
 
 import type { Command } from "commander";
 import { SwarmError, errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
 import type { RepositoryDamage } from "../../../../proto/gen/backup-specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../../context.ts";
+import { count } from "../../format/count.ts";
 import { parseIntegerFlag } from "../../options.ts";
 
 const NAMES_HELP = "Destinations (default: all)";
@@ -126,10 +128,6 @@ function damageLines(name: string, { backupIds, packIds }: RepositoryDamage): re
 
 function scheduleReport(name: string, { nextAtMs, readPercent }: MaintenanceProgress): string {
   if (nextAtMs === 0) return `Turned off the scheduled checks of ${name}.`;
-  const first = new Date(nextAtMs).toISOString().replace(/\.\d+/, "");
+  const first = printUtc(nextAtMs);
   return `Scheduled checks of ${name} that read ${readPercent}% of its data. The next one starts at ${first}.`;
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }

@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
 import { type RestoreTestRequest, RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
@@ -120,7 +121,7 @@ async function setSchedule(context: Context, request: RestoreTestRequest): Promi
   const control = await context.control();
   const { destination, nextAtMs, warnings } = await control.scheduleRestoreTest(request, { signal: context.signal });
   const what = `tests of volume ${request.volume} from ${destination}`;
-  const first = new Date(nextAtMs).toISOString().replace(".000", "");
+  const first = printUtc(nextAtMs);
   print(
     context,
     nextAtMs === 0 ? `Removed the schedule for ${what}.` : `Scheduled ${what}. The next one starts at ${first}.`,

@@ -1,14 +1,26 @@
 // Gives the backup schedules of the top-level volumes to the services that write to them.
 
 import { parseDuration } from "../../../../proto/base/units.ts";
-import { BackupRetention, type BackupSchedule, type PreCommand } from "../../../../proto/gen/backup-specs.ts";
+import {
+  BackupRetention,
+  type BackupSchedule,
+  type PreCommand,
+  RestoreTestSpec,
+} from "../../../../proto/gen/backup-specs.ts";
 import { Mount_Type, type ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { effectiveRetention, unschedulableReason } from "../../../../proto/model/volume/backup-schedule.ts";
 import { type SourceLocation, errorAt, locationOf } from "../location.ts";
+import { durationMs } from "../text/duration.ts";
 import type { VolumeBackup } from "../types.ts";
-import { testOf, withOwnTest } from "./restore-test.ts";
 import { type StackScope, createMessage, fullName } from "./scope.ts";
+
+/** The services that could run a command for a backup. */
+interface Choice {
+  readonly at: SourceLocation | undefined;
+  readonly scope: StackScope;
+  readonly writers: readonly string[];
+}
 
 /** Throws InvalidArgument for a volume that none of its services can back up. */
 export function withBackups<T extends { readonly spec: ServiceSpec }>(services: readonly T[], scope: StackScope): T[] {
@@ -45,31 +57,50 @@ function schedulesOf(specs: readonly ServiceSpec[], scope: StackScope): readonly
         timeZone: timeZone || undefined,
         preCommand,
         keep: effectiveRetention(createMessage(BackupRetention, keep)),
-        test: testOf(
-          backup,
-          preCommand === undefined ? writers : writers.filter((name) => name === preCommand.service),
+        test: testOf(backup, {
+          at: locationOf(backup, "test"),
           scope,
-        ),
+          writers: preCommand === undefined ? writers : [preCommand.service],
+        }),
       };
     });
   });
 }
 
-function preCommandOf(
-  { pre_command: args, pre_command_service: key, pre_command_timeout: timeout = "0s" }: VolumeBackup,
-  {
-    at,
-    scope,
-    writers,
-  }: { readonly at: SourceLocation | undefined; readonly scope: StackScope; readonly writers: readonly string[] },
-): PreCommand | undefined {
-  if (args === undefined || writers.length === 0) return undefined;
-  const [service, other] = writers.filter((name) => key === undefined || name === fullName(scope, key));
+function preCommandOf(backup: VolumeBackup, choice: Choice): PreCommand | undefined {
+  const { pre_command: args, pre_command_service: name, pre_command_timeout: timeout = "0s" } = backup;
+  if (args === undefined || choice.writers.length === 0) return undefined;
+  return {
+    args,
+    service: chooseService(choice, { key: "pre_command_service", name }),
+    timeoutMs: parseDuration(timeout),
+  };
+}
+
+function testOf({ test }: VolumeBackup, choice: Choice): RestoreTestSpec | undefined {
+  if (test === undefined || choice.writers.length === 0) return undefined;
+  const { command = [], schedule: cron, service: name, timeout } = test;
+  const isAny = name === undefined && command.length === 0;
+  const service = isAny ? choice.writers[0] : chooseService(choice, { key: "test.service", name });
+  return createMessage(RestoreTestSpec, { cron, command, timeoutMs: durationMs(timeout), service });
+}
+
+function chooseService(
+  { at, scope, writers }: Choice,
+  { key, name }: { readonly key: string; readonly name: string | undefined },
+): string {
+  const [service, other] = writers.filter((each) => name === undefined || each === fullName(scope, name));
   if (service === undefined)
-    throw errorAt(at, `pre_command_service: ${key} is not a service that writes to the volume`);
-  if (other !== undefined)
-    throw errorAt(at, "several services write to the volume: choose one with pre_command_service");
-  return { args, service, timeoutMs: parseDuration(timeout) };
+    throw errorAt(at, `${key}: ${name} is not a service that writes to the volume, or another runs the pre_command`);
+  if (other !== undefined) throw errorAt(at, `several services write to the volume: choose one with ${key}`);
+  return service;
+}
+
+/** Only the chosen service keeps the test. It has the backup's time zone. */
+function withOwnTest({ test, ...schedule }: BackupSchedule, { name }: ServiceSpec): BackupSchedule {
+  return test?.service === name
+    ? { ...schedule, test: { ...test, service: "", timeZone: schedule.timeZone ?? "" } }
+    : schedule;
 }
 
 function mounts({ task }: ServiceSpec, volume: string): boolean {

@@ -79,7 +79,10 @@ test("a test goes to the one service whose image runs it", () => {
     ]);
   }
   assert.throws(() => shop(tested("schedule: '@weekly', command: check")), /compose\.yml:10.*several services/);
-  assert.throws(() => shop(tested("schedule: '@weekly', service: other")), /does not write to the volume/);
+  assert.throws(
+    () => shop(tested("schedule: '@weekly', service: other")),
+    /test.service: other is not a service that writes/,
+  );
   assert.throws(() => shop(tested("command: check")), /schedule is required/);
   const dumped =
     "{destination: d, schedule: '@daily', pre_command: dump, pre_command_service: web, test: {schedule: '@daily', command: check}}";

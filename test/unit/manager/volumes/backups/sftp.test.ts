@@ -90,7 +90,7 @@ test("the private key is kept by an update, and is in no response or unencrypted
 
 test("an older daemon, leader or node is named, and so is a missing ssh", async (t) => {
   const cluster = await BackupCluster.open(t);
-  assert.match((await update(cluster, [NAS, ...KEYS], { version: "0.3.0" })).err, /this daemon runs 0\.3\.0/);
+  assert.match((await update(cluster, [NAS, ...KEYS], { version: "0.3.0" })).err, /SFTP .* daemon runs 0\.3\.0/);
   cluster.changeNode("b", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.3.0" } }));
   assert.match((await update(cluster, [NAS, ...KEYS])).err, /b cannot use an SFTP destination: upgrade it/);
   const leader = { addr: "m1:2377", level: 3, version: "0.3.0" };
