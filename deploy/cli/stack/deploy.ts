@@ -4,9 +4,10 @@ import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
@@ -17,7 +18,7 @@ import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { allowedStack } from "./allow.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
-import { followDeployment } from "./follow.ts";
+import { followDeployment, schedulesOf } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
 import { withRetries } from "./retry.ts";
 import { planLines, planSummary } from "./report.ts";
@@ -30,10 +31,21 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   const requestId = newId(systemRandom);
   const specs = stack.services.map(({ spec }) => normalizeServiceSpec(spec));
   const logins = flags.withRegistryAuth === true ? await credentialsToSend(context, specs) : undefined;
+  const warnings = flags.detach === true ? await rollbackWarnings(context, name, specs) : [];
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   const routed = specs.filter((spec) => routesOf(spec).length > 0).map((spec) => spec.name);
-  const schedules = specs.flatMap(backupSchedulesOf);
-  await followDeployment(context, { stack: name, requestId }, { ...flags, routed, schedules, unchecked });
+  for (const warning of warnings) warn(context, `if this deploy is rolled back, ${warning}`);
+  await followDeployment(context, { stack: name, requestId }, { ...flags, routed, unchecked });
+}
+
+/** A detached command has exited by the time that a rollback ends a schedule. */
+async function rollbackWarnings(
+  context: Context,
+  stack: string,
+  specs: readonly NormalizedServiceSpec[],
+): Promise<Iterable<string>> {
+  const before = specs.flatMap(backupSchedulesOf);
+  return before.length === 0 ? [] : new Set(scheduleWarnings({ before, after: await schedulesOf(context, stack) }));
 }
 
 async function showPlan(context: Context, name: string, flags: DeployFlags): Promise<void> {

@@ -6,11 +6,10 @@ import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
-import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
+import type { Deployment, DeploymentProgress, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
@@ -28,21 +27,20 @@ export interface FollowOptions {
   readonly unchecked?: readonly string[];
   /** The names of the services whose routes must be served. By default, they are looked up. */
   readonly routed?: readonly string[];
-  /** The backup schedules that the deployment sets, and a rollback may undo. */
-  readonly schedules?: readonly BackupSchedule[];
 }
+
+type Outcome = DeploymentProgress & { readonly deployment: Deployment };
 
 /** Waits until the deployment ends. On failure, prints the reason and sets the exit status. */
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
-  const { deployment, steps } = await showSteps(context, request, options);
+  const { deployment, steps, warnings } = await showSteps(context, request, options);
   if (options.detach === true) return;
-  const { quiet = false, schedules = [], unchecked = [] } = options;
+  const { quiet = false, unchecked = [] } = options;
   const isChange = steps.some(({ action }) => action !== Action.KEEP);
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
     warn(context, withBackupAges(failureText(deployment), context.now()));
-    if (deployment.state === DeploymentState.ROLLED_BACK)
-      await warnOfUndoneSchedules(context, request.stack, schedules);
+    for (const warning of warnings) warn(context, warning);
     context.exit(1);
     return;
   }
@@ -61,16 +59,6 @@ async function routedServices(context: Context, stack: string): Promise<readonly
   return (await serviceSpecsOf(context, stack)).flatMap(({ name, routes }) => (routes === undefined ? [] : name));
 }
 
-export async function warnOfUndoneSchedules(
-  context: Context,
-  stack: string,
-  before: readonly BackupSchedule[],
-): Promise<void> {
-  if (before.length === 0) return;
-  const after = await schedulesOf(context, stack);
-  for (const warning of new Set(scheduleWarnings({ before, after }))) warn(context, warning);
-}
-
 export async function schedulesOf(context: Context, stack: string): Promise<readonly BackupSchedule[]> {
   return (await serviceSpecsOf(context, stack)).flatMap(backupSchedulesOf);
 }
@@ -87,22 +75,22 @@ async function serviceSpecsOf(context: Context, stack: string): Promise<readonly
 export async function showSteps(
   context: Context,
   { stack, requestId }: StackRequest,
-  { quiet = false, detach = false }: FollowOptions,
-): Promise<{ readonly deployment: Deployment; readonly steps: readonly DeploymentStep[] }> {
+  { quiet = false, detach = false, silent = false }: FollowOptions & { readonly silent?: boolean },
+): Promise<Outcome> {
   const control = await context.control();
   const known = new Map<string, DeploymentStep>();
   let last: Deployment | undefined;
-  const watch = async (onResponse: () => void): Promise<Deployment> => {
+  const watch = async (onResponse: () => void): Promise<Outcome> => {
     const request = { stack, requestId: last?.requestId ?? requestId };
-    for await (const { steps, deployment } of control.watchDeployment(request, { signal: context.signal })) {
+    for await (const { steps, deployment, warnings } of control.watchDeployment(request, { signal: context.signal })) {
       onResponse();
       for (const step of steps) {
         const lines = detach ? actionLines(step) : stepLines(step, { before: known.get(step.id), quiet });
-        for (const line of lines) print(context, sanitizeText(withBackupAges(line, context.now())));
+        for (const line of silent ? [] : lines) print(context, sanitizeText(withBackupAges(line, context.now())));
         known.set(step.id, step);
       }
       if (deployment === undefined) continue;
-      if (detach || hasEnded(deployment)) return deployment;
+      if (detach || hasEnded(deployment)) return { deployment, warnings, steps: [...known.values()] };
       if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state && !quiet)
         print(context, sanitizeText(`Failed: ${deployment.reason}`));
       last = deployment;
@@ -110,8 +98,7 @@ export async function showSteps(
     throw new SwarmError("Unavailable", "the manager stopped responding");
   };
   try {
-    const deployment = await withRetries(context, watch);
-    return { deployment, steps: [...known.values()] };
+    return await withRetries(context, watch);
   } catch (error) {
     if (last !== undefined)
       warn(context, `The operation continues in the background. Run "tsswarm stack wait ${stack}" to see the result.`);

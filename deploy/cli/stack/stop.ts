@@ -7,7 +7,7 @@ import { DeploymentState } from "../../../proto/model/service/stack.ts";
 import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
-import { type FollowOptions, followDeployment, schedulesOf, showSteps, warnOfUndoneSchedules } from "./follow.ts";
+import { type FollowOptions, followDeployment, schedulesOf, showSteps } from "./follow.ts";
 import { withRetries } from "./retry.ts";
 import { failureText } from "./report.ts";
 
@@ -30,11 +30,11 @@ export async function removeStacks(context: Context, stacks: readonly string[], 
 
 export async function cancelDeploy(context: Context, stack: string, options: FollowOptions): Promise<void> {
   const control = await context.control();
-  const before = await schedulesOf(context, stack);
+  const { detach = false } = options;
   const { requestId } = await control.cancelDeployment({ stack, requestId: "" }, { signal: context.signal });
-  if (options.detach === true) return;
-  const { deployment } = await showSteps(context, { stack, requestId }, {});
-  await warnOfUndoneSchedules(context, stack, before);
+  const { deployment, warnings } = await showSteps(context, { stack, requestId }, { detach, silent: detach });
+  for (const warning of warnings) warn(context, warning);
+  if (detach) return;
   if (deployment.state !== DeploymentState.ROLLED_BACK)
     throw new SwarmError("FailedPrecondition", failureText(deployment));
   print(context, `Stack ${stack} is rolled back`);

@@ -24,7 +24,13 @@ export function dismissAlerts(
         `${backupSubject(request)} has no alert about a new series or an ended schedule`,
       );
     for (const state of states)
-      tx.backupStates.update({ ...state, earlier: undefined, endedAtMs: 0, isNeglected: false });
+      tx.backupStates.update({
+        ...state,
+        earlier: undefined,
+        endedAtMs: 0,
+        endedSilently: undefined,
+        isNeglected: false,
+      });
     return {};
   });
 }

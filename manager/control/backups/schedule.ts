@@ -4,7 +4,11 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
-import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
+import { isRollback } from "../../../proto/model/service/update-plan.ts";
+import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import {
   backupSchedulesOf,
@@ -21,6 +25,8 @@ import { fieldError } from "../validate/fields.ts";
 import { findDestination } from "./find.ts";
 
 const SCHEDULES_MAX = 500;
+/** The removal of a service with very many volumes must still fit in one transaction. */
+const MARKS_MAX = 100;
 
 export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupScheduleResponse {
   const { cron, volume } = request;
@@ -92,6 +98,23 @@ export function backupWarnings(
     return reason === undefined ? [] : [`scheduled backups of volume ${volume} may now fail: ${reason}`];
   });
   return [...scheduleWarnings({ before: backupSchedulesOf(before ?? {}), after: backupSchedulesOf(after) }), ...broken];
+}
+
+/** An automatic rollback has no command to warn at, so the update that may lead to it warns. */
+export function rollbackWarnings(service: NormalizedService): readonly string[] {
+  const { spec, updateStatus: status } = service;
+  const isAutomatic =
+    spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK || pendingCanary(status) !== undefined;
+  if (!isAutomatic || isRollback(status)) return [];
+  const change = { before: backupSchedulesOf(spec), after: backupSchedulesOf(workingSpecOf(service) ?? spec) };
+  return scheduleWarnings(change).map((text) => `if this update is rolled back, ${text}`);
+}
+
+/** Makes the end of the service's schedules raise alerts, in place of a warning. */
+export function markSilentRemoval(tx: WriteTx, service: string): void {
+  for (const state of tx.backupStates.all())
+    if (state.services.includes(service) && tx.fits(MARKS_MAX, [state]))
+      tx.backupStates.update({ ...state, endedSilently: true });
 }
 
 export function removalWarnings(spec: NormalizedServiceSpec): readonly string[] {

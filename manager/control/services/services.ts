@@ -36,7 +36,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { homeWarnings } from "../../volumes/warnings.ts";
 import { authorOf } from "../author.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
-import { removalWarnings } from "../backups/schedule.ts";
+import { markSilentRemoval, removalWarnings } from "../backups/schedule.ts";
 import { withFileVersions } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -121,10 +121,14 @@ export function findService(view: ReadTx, ref: string): NormalizedService {
 }
 
 /** Marks the service for removal. The object is deleted after its tasks have shut down. */
-export async function removeService({ store }: ServiceDeps, { ref }: RefRequest): Promise<RemoveResponse> {
+export async function removeService(
+  { store }: ServiceDeps,
+  { hidesWarning, ref }: RefRequest,
+): Promise<RemoveResponse> {
   const { id, spec } = findService(store.view(), ref);
   await store.update((tx) => {
     tx.services.update({ ...findService(tx, id), pendingDelete: true });
+    if (hidesWarning === true) markSilentRemoval(tx, spec.name);
   });
   const warnings = removalWarnings(spec);
   return warnings.length === 0 ? { id } : { id, warning: warnings.join("\n") };

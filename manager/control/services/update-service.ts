@@ -18,7 +18,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { backupWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
+import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { checkVolumeSizes } from "../validate/volume-sizes.ts";
@@ -113,6 +113,7 @@ export async function updateService(
     ...ignored,
     ...endedCanaryWarnings({ before: found, after: service }),
     ...backupWarnings(found.spec, service.spec),
+    ...(service.specVersion === found.specVersion ? [] : rollbackWarnings(service)),
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
   ];
   return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };

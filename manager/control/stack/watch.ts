@@ -14,6 +14,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { committedChanges } from "../streams/changes.ts";
 import { deploymentOf, stepsOf } from "./deployments.ts";
+import { undoneSchedules } from "./undone-schedules.ts";
 
 export function findDeployment(view: ReadTx, request: StackRequest): NormalizedDeployment {
   const deployment = deploymentOf(view, request);
@@ -28,7 +29,7 @@ export async function* watchDeployment(
 ): AsyncGenerator<DeploymentProgress> {
   const first = findDeployment(store.view(), request);
   const { id } = first;
-  const present = messages(stepsOf(store.view(), id), first);
+  const present = messages(store.view(), stepsOf(store.view(), id), first);
   if (hasEnded(first)) return yield* present;
   const watching = childSignal(signal);
   try {
@@ -41,7 +42,7 @@ export async function* watchDeployment(
       const [deployment] = events.flatMap(({ kind, object }) =>
         kind === "deployment" && object.id === id ? [object] : [],
       );
-      yield* messages(steps, deployment);
+      yield* messages(store.view(), steps, deployment);
       if (deployment !== undefined && hasEnded(deployment)) return;
     }
   } finally {
@@ -51,10 +52,11 @@ export async function* watchDeployment(
 }
 
 function* messages(
+  view: ReadTx,
   changed: readonly NormalizedStep[],
   deployment: NormalizedDeployment | undefined,
 ): Generator<DeploymentProgress, void> {
-  const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined }));
-  for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined };
-  if (deployment !== undefined) yield { steps: [], deployment };
+  const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined, backups: undefined }));
+  for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined, warnings: [] };
+  if (deployment !== undefined) yield { steps: [], deployment, warnings: undoneSchedules(view, deployment) };
 }

@@ -47,7 +47,8 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const { runningTasks, desiredTasks } = serviceWithCounts(tx, service);
   const to = lastWorkingSpec(tx, service, tx.atMs);
   const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
-  return { ...step, specBefore, runningBefore: runningTasks < desiredTasks ? runningTasks : undefined };
+  const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
+  return { ...step, specBefore, runningBefore, backups: service.spec.backups };
 }
 
 /** Returns the step with the fields needed to track and undo it. */
@@ -62,7 +63,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   checkHostSysctls(tx, spec, before?.spec);
   checkVolumeSizes(tx, spec, before);
   put(writer, service, "stack deploy");
-  return { ...remembered, objectId: service.id, specVersion: service.specVersion };
+  return { ...remembered, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }
 
 /** Restores the spec from before the deployment, recreating the service if it was removed. Returns its ID. */

@@ -71,7 +71,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
         planService({ ...deps, admitPlan }, { ...request, id: before?.id ?? "", spec }, context),
       );
     },
-    removeService: async ({ ref }, context) => control.removeService({ ref: service(ref).id }, context),
+    removeService: async (request, context) =>
+      control.removeService({ ...request, ref: service(request.ref).id }, context),
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
 
     ...ownBackups(unguarded, user),

@@ -7,7 +7,7 @@ import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
 import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
-import { type Mask, maskOf } from "./mask.ts";
+import { type Mask, maskOf, omitted } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
 import { progressText } from "./text.ts";
 
@@ -133,5 +133,13 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     ...(["id", "deploymentId", "position", "kind", "action", "name", "objectId", "after", "state"] as const),
     ...(["runningBefore", "specVersion", "versionBefore", "labelsBefore"] as const),
   ],
-  { meta, message: progressText, network: networkSpec, file: fileSpec, service: serviceSpec, specBefore: serviceSpec },
+  {
+    meta,
+    message: progressText,
+    network: networkSpec,
+    file: fileSpec,
+    service: serviceSpec,
+    specBefore: serviceSpec,
+    backups: omitted,
+  },
 );

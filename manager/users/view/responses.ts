@@ -97,7 +97,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listRoutes: () => listedRoutes,
   getRouteCa: () => maskOf<GetRouteCaResponse>()(["certPem"], {}),
   watchDeployment: (reader) =>
-    maskOf<DeploymentProgress>()([], {
+    maskOf<DeploymentProgress>()(["warnings"], {
       steps: each(visible("deploymentStep", reader)),
       deployment: visible("deployment", reader),
     }),

@@ -12,6 +12,7 @@ import {
 import type { NormalizedBackupState } from "../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../pass.ts";
 import type { WriteTx } from "../../store/tx.ts";
+import { isHome } from "../copies.ts";
 import { isRunning, newState, withDueTimes } from "./runs.ts";
 import { type OwnedSchedule, allSchedules } from "./schedules.ts";
 import { mountedVolumes } from "./users.ts";
@@ -39,9 +40,11 @@ export function syncStates(
       // A schedule that another one replaces, even for another destination, leaves no gap.
       const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
       const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
-      const isNeglected = endedAtMs !== 0 && (volume === "" || isMounted(volume));
+      const endedSilently = endedAtMs === 0 ? undefined : state.endedSilently;
+      const mayBeUsed = endedSilently === true && tx.volumes.byName(volume).some(isHome);
+      const isNeglected = endedAtMs !== 0 && (volume === "" || mayBeUsed || isMounted(volume));
       const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
-      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, isNeglected };
+      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, endedSilently, isNeglected };
       if (equalValues(next, state)) continue;
       if (!tx.fits(limit, [next])) return false;
       tx.backupStates[added.includes(state) ? "create" : "update"](next);

@@ -64,7 +64,7 @@ const BACKUP_SERIES: Feature = {
     ...["BackupState.needsListing", "BackupState.legacyScheduleIds", "BackupState.endedAtMs"],
     ...["BackupState.isNeglected", "Volume.origin?", "Volume.restoredFrom?", "Volume.createdAtMs?"],
     "BackupState.missingImages",
-    "BackupState.isErrorPrivate?",
+    ...["BackupState.isErrorPrivate?", "BackupState.endedSilently?", "DeploymentStep.backups?"],
   ],
   otherwise: "store",
 };

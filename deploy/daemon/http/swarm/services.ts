@@ -50,7 +50,8 @@ export const SERVICE_ROUTES: Routes = {
     ["", "none"].includes(request.query.string("rollback")) ? update(request, backend) : rollBack(request, backend),
   ),
   "DELETE /services/{ref}": mutationRoute(async (request, { control }) => {
-    await control.removeService({ ref: request.ref }, request);
+    // Docker's clients print nothing from this response.
+    await control.removeService({ ref: request.ref, hidesWarning: true }, request);
     return empty(200);
   }),
 };

@@ -108,7 +108,13 @@ async function showRollbackPlan(context: Context, ref: string, revision: number)
   const spec = await earlierSpec(context, service, revision);
   const missing = revision === 0 ? "previous specification" : `revision ${revision}`;
   if (spec === undefined) throw new SwarmError("FailedPrecondition", `service ${ref} has no ${missing}`);
-  await showPlan(context, { id: service.id, spec, imageVolumes: await imageVolumesOf(context, spec) });
+  // In a request, absent schedules would keep the current ones.
+  const backups = spec.backups ?? (service.spec?.backups && { schedules: [] });
+  await showPlan(context, {
+    id: service.id,
+    spec: { ...spec, backups },
+    imageVolumes: await imageVolumesOf(context, spec),
+  });
 }
 
 function noteOf(action: Action): string {

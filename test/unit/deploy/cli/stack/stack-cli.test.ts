@@ -163,9 +163,10 @@ test("a deploy that is rolled back warns of the backup schedule that ends", asyn
     `services: {db: {image: db, volumes: ["data:/data"]}}\nvolumes: {data: {${volume}}}`;
   assert.equal((await deploy(cluster, [], { input: file("") })).code, 0);
   const { code, err } = await deploy(cluster, [], {
-    input: file("x-tsswarm: {backup: {destination: disk, schedule: '@daily'}}"),
+    input: file("x-tsswarm: {backup: {destination: disk, schedule: '@daily'}}").replace("image: db", "image: stuck"),
     control: {
       watchDeployment: async function* (request) {
+        cluster.until(() => cluster.service("shop_db").spec.backups !== undefined);
         await cluster.control.cancelDeployment(request, LOCAL);
         cluster.finish();
         yield* cluster.control.watchDeployment(request, LOCAL);

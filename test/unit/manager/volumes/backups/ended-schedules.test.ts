@@ -1,0 +1,100 @@
+// The warnings of rollbacks that end a backup schedule, and the alert that replaces a warning for Docker's clients.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
+import { createControl } from "../../../../../manager/control/create-control.ts";
+import { BackupDestination } from "../../../../../proto/gen/backups.ts";
+import { backupScheduleEnded } from "../../../../../proto/model/monitoring/volume-conditions.ts";
+import { withMeta } from "../../../../../proto/model/service/stack.ts";
+import { LOCAL } from "../../../../support/network-control.ts";
+import { runCommand } from "../../../../support/run-command.ts";
+import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { shop } from "../../../deploy/docker/compose/support/project.ts";
+import { database, reportData, schedule } from "./support/series.ts";
+
+const ENDS = /"@daily" of volume shop_data to disk ends/;
+const DAILY = "x-tsswarm: {backup: {destination: disk, schedule: '@daily'}}";
+
+const file = (image: string, volume = DAILY): string => `
+services: {db: {image: ${image}, volumes: ["data:/data"], deploy: {update_config: {failure_action: rollback}}}}
+volumes: {data: {${volume}}}`;
+
+async function deployed(text = file("db", "")): Promise<StackCluster> {
+  const cluster = new StackCluster();
+  cluster.fake.commit((tx) =>
+    tx.backupDestinations.create(withMeta(BackupDestination.create({ id: "d1", name: "disk" }))),
+  );
+  await cluster.deploy(shop(text).spec);
+  return cluster;
+}
+
+async function stderrOf({ client }: StackCluster, line: string, input = ""): Promise<string> {
+  return (await runCommand(line.split(" "), { control: client, stdin: Readable.from([Buffer.from(input)]) })).err;
+}
+
+test("a detached deploy and its cancellation warn of a new schedule, and not of one that stays", async () => {
+  for (const [volume, expected] of [
+    ["", ENDS],
+    [DAILY, /^$/],
+  ] as const) {
+    const cluster = await deployed(file("db", volume));
+    assert.match(await stderrOf(cluster, "stack deploy -d --resolve-image never -c - shop", file("stuck")), expected);
+    cluster.until(() => cluster.service("shop_db").spec.task.container.image.startsWith("stuck"));
+    assert.match(await stderrOf(cluster, "stack cancel -d shop"), expected);
+  }
+});
+
+test("stack wait warns after the rollback of a stack, of its new service, or of only the service", async () => {
+  for (const [first, noRollback] of [
+    [undefined, false],
+    ["services: {web: {image: web}}", false],
+    [undefined, true],
+  ] as const) {
+    const cluster = await deployed(first);
+    await cluster.deploy(shop(file("sick")).spec, { noRollback });
+    assert.match(await stderrOf(cluster, "stack wait -q shop"), ENDS);
+  }
+});
+
+test("an update warns if its automatic rollback would return to a version without the schedule", async () => {
+  for (const [image, expected] of [
+    ["stuck", /if this update is rolled back, .* of volume shop_data to disk ends/],
+    ["db", /^$/],
+  ] as const) {
+    const cluster = await deployed();
+    await cluster.deploy(shop(file(image)).spec, { noRollback: true, timeoutMs: 20_000 });
+    assert.match(await stderrOf(cluster, "stack wait shop"), expected);
+    assert.match(await stderrOf(cluster, "service update -d --env-add A=1 shop_db"), expected);
+  }
+});
+
+test("a service's rollback warns in the dashboard's plan, and when it is detached", async (t) => {
+  const cluster = await deployed();
+  await cluster.deploy(shop(file("db")).spec);
+  const client = {
+    control: () => Promise.resolve(cluster.client),
+    local: () => Promise.resolve({}),
+  } as unknown as DaemonClient;
+  const action = JSON.stringify({ kind: "rollback", service: "shop_db", revision: 0 });
+  const items = await Array.fromAsync(serveAction({ client, env: undefined, signal: t.signal }, { action, token: "" }));
+  assert.match(items.flatMap((item) => (item.type === "plan" ? item.plan.warnings : [])).join(), ENDS);
+  assert.match(await stderrOf(cluster, "service rollback -d shop_db"), ENDS);
+});
+
+test("a removal whose warning nobody sees alerts until someone decides about the volume", async (t) => {
+  for (const decision of ["--dismiss-alerts", "--schedule @daily", "remove"]) {
+    const cluster = await database(t, [schedule("@daily", {})]);
+    await cluster.ok("backup data");
+    await createControl(cluster.deps).removeService({ ref: "db", hidesWarning: true }, LOCAL);
+    cluster.newLeader();
+    await cluster.pass(60_000);
+    assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /Docker client removed its service/);
+    if (decision === "remove") reportData(cluster, "a", { removed: true, present: false });
+    else await cluster.ok(`backup data ${decision}`);
+    await cluster.pass();
+    assert.equal(backupScheduleEnded(cluster.state("data")), "well");
+  }
+});
