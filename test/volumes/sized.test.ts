@@ -106,7 +106,8 @@ test("a growth that is aborted after the file system has grown is recorded, and 
   const growing = node.resize(256 * MIB, abort.signal).finally(() => abort.abort());
   while (!abort.signal.aborted && statfsSync(node.data).blocks === blocks) await setImmediate();
   abort.abort();
-  assert.deepEqual([await growing, await node.resize(128 * MIB)], [256 * MIB, 256 * MIB]);
+  await assert.rejects(growing, { name: "AbortError" });
+  assert.equal(await node.resize(128 * MIB), 256 * MIB);
 });
 
 test("a backup reads one instant, and its snapshot is deleted afterwards or after a crash", async (t) => {
