@@ -200,7 +200,8 @@ function inTurn(a: NormalizedBackupState, b: NormalizedBackupState): number {
   );
 }
 
-function mayChangeMounts({ kind, object, old }: StoreEvent): boolean {
+function mayChangeMounts({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind === "volume") return action !== "update";
   return kind === "service" && [object, old].some((service) => (service?.spec.task.container.mounts.length ?? 0) > 0);
 }
 

@@ -41,7 +41,9 @@ export function syncStates(
       const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
       const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
       const endedSilently = endedAtMs === 0 ? undefined : state.endedSilently;
-      const mayBeUsed = endedSilently === true && tx.volumes.byName(volume).some(isHome);
+      const copies = tx.volumes.byName(volume);
+      // Without a home, the volume belongs to standalone containers, which managers cannot see.
+      const mayBeUsed = copies.some(isHome) ? endedSilently === true : copies.some(({ stale }) => !stale);
       const isNeglected = endedAtMs !== 0 && (volume === "" || mayBeUsed || isMounted(volume));
       const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
       const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, endedSilently, isNeglected };

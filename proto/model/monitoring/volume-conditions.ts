@@ -52,7 +52,8 @@ export function backupSeriesLeft(state: BackupState | undefined): Finding {
 
 export function backupScheduleEnded(state: BackupState | undefined): Finding {
   if (state?.isNeglected !== true) return "well";
-  const how = state.endedSilently === true ? " when a Docker client removed its service" : ", but it is still in use";
+  const how =
+    state.endedSilently === true ? " when a Docker client removed its service" : ", but it may still be in use";
   const reason = `a backup schedule of ${backupSubject(state)} ended${how}: add one, or ${dismissal(state)}`;
   return { objectName: backupName(state), occurrence: String(state.endedAtMs), reason };
 }

@@ -9,6 +9,7 @@ import { createControl } from "../../../../../manager/control/create-control.ts"
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
 import { backupScheduleEnded } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
+import type { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { runCommand } from "../../../../support/run-command.ts";
 import { StackCluster } from "../../../../support/stack-cluster.ts";
@@ -33,6 +34,11 @@ async function deployed(text = file("db", "")): Promise<StackCluster> {
 
 async function stderrOf({ client }: StackCluster, line: string, input = ""): Promise<string> {
   return (await runCommand(line.split(" "), { control: client, stdin: Readable.from([Buffer.from(input)]) })).err;
+}
+
+function removeVolume(cluster: BackupCluster, name: string): void {
+  cluster.disks.delete(`a.${name}`);
+  reportData(cluster, "a", { name, removed: true, present: false });
 }
 
 test("a detached deploy and its cancellation warn of a new schedule, and not of one that stays", async () => {
@@ -92,9 +98,23 @@ test("a removal whose warning nobody sees alerts until someone decides about the
     cluster.newLeader();
     await cluster.pass(60_000);
     assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /Docker client removed its service/);
-    if (decision === "remove") reportData(cluster, "a", { removed: true, present: false });
+    if (decision === "remove") removeVolume(cluster, "data");
     else await cluster.ok(`backup data ${decision}`);
     await cluster.pass();
     assert.equal(backupScheduleEnded(cluster.state("data")), "well");
   }
+});
+
+test("a volume of standalone containers alerts from the end of its schedule until it is removed", async (t) => {
+  const cluster = await database(t, []);
+  cluster.setDisk("a.files", {});
+  await cluster.pass();
+  await cluster.ok("backup files --schedule @daily");
+  await cluster.pass();
+  await cluster.ok("backup files --schedule none");
+  await cluster.pass();
+  assert.match(JSON.stringify(backupScheduleEnded(cluster.state("files"))), /may still be in use/);
+  removeVolume(cluster, "files");
+  await cluster.pass();
+  assert.equal(backupScheduleEnded(cluster.state("files")), "well");
 });
