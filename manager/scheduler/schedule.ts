@@ -134,14 +134,13 @@ export class SchedulePass implements Pass {
     return true;
   }
 
-  /** Called once per group. */
   #findNodes(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
     const book = this.#book;
     const request = placementRequestOf(tx, task);
     const general = filtersFor(request);
     const ofVolumes = volumeFilter({ tx, book, task, filters: general });
     const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
-    if (ofVolumes !== undefined) run.looks += book.size;
+    if (ofVolumes !== undefined || (task.slot !== 0 && task.spec.container.mounts.length > 0)) run.looks += book.size;
     let reason: string | undefined;
     const nothing = (): string => {
       if (reason === undefined) {

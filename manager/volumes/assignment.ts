@@ -13,9 +13,10 @@ import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isAdmitted } from "./admission.ts";
-import { copyOn, withHome } from "./copies.ts";
+import { copyOn, hostOf, withHome } from "./copies.ts";
 import { conflictText } from "./epochs/conflicts.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
+import { unusedData } from "./per-node.ts";
 import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
 import { type VolumeUse, usesOf } from "./uses.ts";
 
@@ -33,8 +34,14 @@ interface Placed {
 
 export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: NormalizedNode): VolumeAssignment {
   const service = tx.services.get(task.serviceId);
-  const uses = service === undefined || isPlaceholder(task) ? [] : usesOf(service, task);
-  if (service === undefined || uses.length === 0 || !tx.allows(VOLUME_HOMES)) return { volumes: undefined, copies: [] };
+  if (
+    service === undefined ||
+    isPlaceholder(task) ||
+    task.spec.container.mounts.length === 0 ||
+    !tx.allows(VOLUME_HOMES)
+  )
+    return { volumes: undefined, copies: [] };
+  const uses = usesOf(service, task);
   const placed = { service, task, node };
   const here = (use: VolumeUse): NormalizedVolumeCopy => copyOn(tx, node, use.name);
   const owned = uses.filter((use) => use.isOwner && !here(use).shared);
@@ -42,7 +49,8 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const moved = owned.filter(({ name }) => (ownHomeOf(tx, placed, name)?.nodeId ?? node.id) !== node.id);
   const first = owned.filter((use) => !moved.includes(use) && storedHomeOf(tx, service, use.name) === undefined);
   const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];
-  const warning = uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
+  const warning =
+    uses.length === 0 ? replicaWarning(tx, placed) : uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
   const volumes = { required: required.map(({ name }) => name), warning, movesHome: moved.length > 0 };
   return {
     volumes: required.length > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
@@ -65,6 +73,16 @@ function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner 
   const left = others.filter(({ hasData, id, shared }) => id !== here.id && (hasData || shared));
   if (left.length === 0)
     return here.stale && here.hasData ? `the task uses a stale copy of volume ${name} on ${host}` : undefined;
+  return leftBehind(tx, here, left);
+}
+
+function replicaWarning(tx: ReadTx, { service, task, node }: Placed): string {
+  const left = unusedData(tx, service, task);
+  if (left[0] === undefined || left.some(({ nodeId }) => nodeId === node.id)) return "";
+  return leftBehind(tx, copyOn(tx, node, left[0].name), left);
+}
+
+function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): string {
   const uses = here.hasData ? "another copy" : "a new, empty volume";
-  return `the data of volume ${name} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${host}`;
+  return `the data of volume ${here.name} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`;
 }

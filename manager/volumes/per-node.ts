@@ -4,9 +4,11 @@
 import { Placement_Strategy, VolumePolicy } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { TaskState, isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { awaitsActivation, epochOf } from "../../proto/model/volume/epoch.ts";
 import { mountSourceForSlot, rejectsMount, storageKindOf } from "../../proto/model/volume/storage.ts";
+import type { LoadBook } from "../placement/load-book.ts";
+import { predecessorOf } from "../placement/standby.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
@@ -28,52 +30,74 @@ function copiesWithData(tx: ReadTx, service: NormalizedService, task: VolumeTask
     .sort((a, b) => Number(isDesignated(b)) - Number(isDesignated(a)) || a.meta.createdAtMs - b.meta.createdAtMs);
 }
 
+/** The copies with data of the task's first volume that has any, unless another replica is on one. */
+export function unusedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): Copies {
+  const all = copiesWithData(tx, service, task);
+  const isUsed = all.some(({ nodeId }) => placedOn(tx, service, nodeId).some(({ slot }) => slot !== task.slot));
+  return isUsed ? [] : all.filter(({ name }) => name === all[0]?.name);
+}
+
 /** Like `requirementsOf`, but includes the data that the first of several replicas waits for. */
 export function awaitedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   if (usesOf(service, task).length > 0) return requirementsOf(tx, service, task);
-  const all = copiesWithData(tx, service, task);
-  const name = all[0]?.name;
-  if (name === undefined) return [];
+  const filled = unusedData(tx, service, task);
+  const [first] = filled;
+  if (first === undefined) return [];
+  const { name } = first;
   const tasks = tx.tasks.byService(service.id);
   if (tasks.some((other) => other.slot !== task.slot && isPlaced(tx, other))) return [];
-  const filled = all.filter((copy) => copy.name === name);
-  const hasSpread = tasks.filter(hasStarted).some(({ nodeId }) => {
+  const started = tasks.filter(hasStarted);
+  // For a single slot, a stale copy is only its former home.
+  const hadSeveral = started.some(({ slot }) => slot !== started[0]?.slot);
+  const hasSpread = started.some(({ nodeId }) => {
     const copy = tx.volumes.get(copyId({ name, nodeId }));
-    return copy !== undefined && !copy.stale && !isDesignated(copy);
+    return copy !== undefined && (copy.stale ? hadSeveral : !isDesignated(copy));
   });
-  const designated = hasSpread ? [] : filled.filter(isDesignated);
   // Any other copy may be a cache, so the cluster's policy alone does not make a service wait for it.
-  const copies =
-    designated.length === 0 && service.spec.onVolumeUnavailable === VolumePolicy.WAIT ? filled : designated;
-  return copies.length === 0 ? [] : [{ name, copies, isAmbiguous: false }];
+  if (hasSpread || !isDesignated(first))
+    return service.spec.onVolumeUnavailable === VolumePolicy.WAIT ? [{ name, copies: filled, isAmbiguous: false }] : [];
+  // Scaling down and redeploying remove the tasks that would show which copies the replicas made.
+  const sinceMs = first.homeOf.includes(service.spec.name) ? first.meta.createdAtMs : -Infinity;
+  const copies = filled.filter((copy) => isDesignated(copy) || (isHome(first) && copy.meta.createdAtMs > sinceMs));
+  return [{ name, copies, isAmbiguous: false }];
 }
 
 /** Returns the IDs of the nodes that each get a replica before any other does, out of those that `fits` accepts. */
 export function firstChoices(
   tx: ReadTx,
-  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask },
+  {
+    book,
+    service,
+    task,
+  }: { readonly book: LoadBook; readonly service: NormalizedService; readonly task: NormalizedTask },
   fits: (nodeId: string) => boolean,
 ): readonly string[] {
+  const before = predecessorOf(tx, task);
+  const isLeaving = (each: NormalizedTask): boolean =>
+    tx.tasks.bySlot(each).some(({ desiredState, replaces }) => replaces === each.id && wantsToRun(desiredState));
+  const isVacant = (nodeId: string): boolean => {
+    if (book.get(nodeId)?.tasksOf(service.id) === 0) return true;
+    // A standby waits only for its own predecessor, so it would overlap with another slot's.
+    if (before === undefined || (task.desiredState === TaskState.READY && nodeId !== before.nodeId)) return false;
+    return placedOn(tx, service, nodeId).every(isLeaving);
+  };
   const copies = copiesWithData(tx, service, task);
-  if (copies.length === 0) return [];
-  const tasks = tx.tasks.byService(service.id);
-  const leaving = new Set(tasks.filter(({ desiredState }) => wantsToRun(desiredState)).map(({ replaces }) => replaces));
-  const taken = new Set(
-    tasks.filter((each) => isPlaced(tx, each) && !leaving.has(each.id)).map(({ nodeId }) => nodeId),
-  );
-  const vacant = copies.filter(({ missing, nodeId }) => !missing && !taken.has(nodeId) && fits(nodeId));
+  const vacant = copies.filter(({ missing, nodeId }) => !missing && isVacant(nodeId) && fits(nodeId));
+  if (vacant.length === 0) return [];
   if (vacant.some(isDesignated)) return vacant.filter(isDesignated).map(({ nodeId }) => nodeId);
   const ids = vacant.map(({ nodeId }) => nodeId);
   const { preferences, strategy } = task.spec.placement;
-  if (taken.size > 0 && (preferences.length > 0 || strategy !== Placement_Strategy.SPREAD)) return [];
-  const [last] = tasks
-    .filter((each) => each.slot === task.slot && hasStarted(each) && ids.includes(each.nodeId))
+  const isFirst = copies.every(({ nodeId }) => placedOn(tx, service, nodeId).every(isLeaving));
+  if (!isFirst && (preferences.length > 0 || strategy !== Placement_Strategy.SPREAD)) return [];
+  const [last] = tx.tasks
+    .bySlot(task)
+    .filter((each) => hasStarted(each) && ids.includes(each.nodeId))
     .sort((a, b) => b.generation - a.generation);
   if (last !== undefined) return [last.nodeId];
-  return taken.size === 0 ? ids.slice(0, 1) : ids;
+  return isFirst ? ids.slice(0, 1) : ids;
 }
 
-/** The task that scaling down keeps: one on a designated copy, or else the one whose slot has used its data longest. */
+/** The task that scaling down keeps: one on a designated copy, or else the serving one that has had its data longest. */
 export function taskAtData(
   tx: ReadTx,
   service: NormalizedService,
@@ -85,14 +109,20 @@ export function taskAtData(
   );
   const sinceMs = (task: NormalizedTask): number =>
     Math.min(...tx.tasks.bySlot(task).flatMap(({ meta, nodeId }) => (nodeId === task.nodeId ? meta.createdAtMs : [])));
-  return (used.some(isDesignated) ? used.filter(isDesignated) : used)
+  const designated = used.filter(isDesignated);
+  return (designated.length > 0 ? designated : used)
     .flatMap(({ nodeId }) => byNode.get(nodeId) ?? [])
+    .filter((task) => designated.length > 0 || isServing(task))
     .sort((a, b) => sinceMs(a) - sinceMs(b))[0];
 }
 
 /** A home, or a copy that was restored or moved to its node. */
 function isDesignated(copy: NormalizedVolumeCopy): boolean {
   return isHome(copy) || epochOf(copy) > 0;
+}
+
+function placedOn(tx: ReadTx, service: NormalizedService, nodeId: string): readonly NormalizedTask[] {
+  return tx.tasks.byNode(nodeId).filter((task) => task.serviceId === service.id && isPlaced(tx, task));
 }
 
 function isPlaced(tx: ReadTx, task: NormalizedTask): boolean {

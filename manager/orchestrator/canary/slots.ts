@@ -9,6 +9,8 @@ import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { specsOf, workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { taskAtData } from "../../volumes/per-node.ts";
 import type { Slot } from "../slots.ts";
 
 /** Slots whose number is reconciled on its own. */
@@ -64,10 +66,13 @@ export function replaceableSlots(service: NormalizedService): number {
 
 /**
  * The slots to remove once a promoted canary has updated all others: those that are not serving, then the highest, so
- * that the replicas keep their numbers.
+ * that the replicas keep their numbers. A serving replica stays on the data.
  */
-export function spareSlots(service: NormalizedService, slots: readonly Slot[]): readonly Slot[] {
+export function spareSlots(tx: ReadTx, service: NormalizedService, slots: readonly Slot[]): readonly Slot[] {
   if (extraCanarySlots(service) === 0) return [];
   const isUp = ({ current, outgoing }: Slot): number => Number(isServing(outgoing ?? current));
-  return slots.toSorted((a, b) => isUp(b) - isUp(a) || a.slot - b.slot).slice(replicasOf(service.spec));
+  const tasks = slots.map(({ current, outgoing }) => outgoing ?? current);
+  const atData = taskAtData(tx, service, tasks)?.slot;
+  const rank = ({ slot }: Slot): number => (slot === atData ? 0 : slot);
+  return slots.toSorted((a, b) => isUp(b) - isUp(a) || rank(a) - rank(b)).slice(replicasOf(service.spec));
 }

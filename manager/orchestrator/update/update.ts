@@ -163,7 +163,7 @@ export class UpdatePass implements Pass {
     if (!this.#replace(tx, { service, view }, run)) return false;
     const next = nextStatus(service, view, run.now);
     // Removing them causes another step, which completes the update.
-    const spare = isCompleted(next.updateStatus) ? spareSlots(service, view.slots) : [];
+    const spare = isCompleted(next.updateStatus) ? spareSlots(tx, service, view.slots) : [];
     if (spare.length > 0) return spare.flatMap(({ tasks }) => tasks).every((task) => removeTask(tx, task, run.limit));
     if (!put(tx, next, run.limit)) return false;
     const wake = pendingCanary(service.updateStatus) === undefined ? view.wake : run.now + LOOK_INTERVAL_MS;

@@ -3,12 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { forgetVolume } from "../../../../../manager/control/volumes/forget.ts";
+import { LoadBook } from "../../../../../manager/placement/load-book.ts";
+import { volumeFilter } from "../../../../../manager/volumes/filter.ts";
 import { homeWarnings } from "../../../../../manager/volumes/warnings.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { RecoveredVolume, Recovery, RecoveryBackup } from "../../../../../proto/gen/recovery.ts";
 import { ServiceSpec, UpdateConfig_Order, VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
+import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
+import { replicas } from "../../../../support/update-cluster.ts";
 import { type SpecOptions, VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
 
 const DATA = local("data");
@@ -165,4 +171,95 @@ test("in a recovery, replicas wait for each host's copy and then start there", a
   cluster.bringBack("c");
   await cluster.pass(60_000);
   assert.deepEqual(nodesOf(cluster), "bc");
+});
+
+test("replicas that ran on stale copies restart without the home", () => {
+  const cluster = web({});
+  assert.equal(nodesOf(cluster), "c");
+  for (const id of "ab") cluster.addCopy("data", id, { stale: true });
+  cluster.scale("web", 3);
+  assert.equal(nodesOf(cluster), "abc");
+  cluster.removeNode("c");
+  for (const task of cluster.running("web")) cluster.report(task, TaskState.FAILED);
+  assert.equal(nodesOf(cluster), "aab");
+});
+
+test("without their history, replicas use the copies that they made after their lost home", () => {
+  const cluster = web({});
+  assert.equal(nodesOf(cluster), "c");
+  cluster.scale("web", 3);
+  assert.equal(nodesOf(cluster), "abc");
+  cluster.nowMs += 1_000;
+  cluster.addCopy("data", "b");
+  cluster.scale("web", 0);
+  assert.equal(nodesOf(cluster), "");
+  cluster.removeNode("c");
+  cluster.scale("web", 2);
+  assert.equal(nodesOf(cluster), "ab");
+});
+
+test("replicas with data of their own do not wait for another service's home", () => {
+  const cluster = withData("bc");
+  cluster.start("db", [DATA], { constraints: ["node.id==c"] });
+  assert.equal(nodesOf(web({ replicas: 2, constraints: ["node.id!=c"] }, cluster)), "ab");
+});
+
+test("scaling down keeps a running replica rather than one that cannot start on older data", () => {
+  const cluster = web({ autoscale, replicas: 2 });
+  assert.equal(nodesOf(cluster), "ac");
+  cluster.fate = ({ desiredState, nodeId, status }) =>
+    nodeId === "c" && desiredState <= TaskState.RUNNING && status.state < TaskState.RUNNING ? status.state : undefined;
+  cluster.report(cluster.first("web"), TaskState.FAILED);
+  assert.equal(nodesOf(cluster), "a");
+  cluster.scale("web", 1);
+  assert.equal(nodesOf(cluster), "a");
+});
+
+test("slots that are updated together keep their own copies", () => {
+  const cluster = web({ replicas: 3, update: { ...specOf("web", []).update, parallelism: 0 } }, withData(""));
+  assert.equal(nodesOf(cluster), "abc");
+  for (const id of "abc") cluster.addCopy("data", id, { homeOf: id === "c" ? ["web"] : [] });
+  cluster.forceUpdate("web");
+  cluster.settle();
+  const slots = cluster.running("web").map(({ nodeId, slot }) => `${slot}${nodeId}`);
+  assert.deepEqual(slots.sort(), ["1a", "2b", "3c"]);
+});
+
+test("a replica that starts empty warns if no other one has the data", () => {
+  const cluster = web({ replicas: 2 });
+  const warnings = (): unknown => cluster.running("web").flatMap(({ volumes }) => volumes?.warning ?? []);
+  assert.deepEqual([nodesOf(cluster), warnings()], ["ac", []]);
+  cluster.lose("c");
+  cluster.settle();
+  assert.deepEqual(warnings(), [
+    "the data of volume data stayed on host-c; the task uses a new, empty volume on host-b",
+  ]);
+});
+
+test("a promoted canary leaves the replica that has the data, whatever its slot", async () => {
+  const cluster = new CanaryCluster();
+  await cluster.create(routed, replicas(3), mounting({ source: "data", volumeShared: true }), (spec) => ({
+    ...spec,
+    onVolumeUnavailable: VolumePolicy.WAIT,
+  }));
+  const { fake, web: service } = cluster;
+  const { nodeId } = defined(fake.running(service.id)[2], "the third replica");
+  const copy = VolumeCopy.create({ id: `${nodeId}.data`, name: "data", nodeId, hasData: true, reported: true });
+  fake.commit((tx) => tx.volumes.create(withMeta(copy)));
+  await cluster.update([replicas(2)]);
+  cluster.serve(5);
+  await cluster.canary("good:2");
+  cluster.serve(90);
+  assert.equal(cluster.slots(), "1=good:2 3=good:2");
+});
+
+test("placing one more replica does not list all tasks of the service", (t) => {
+  const cluster = web({ replicas: 3 });
+  cluster.settle();
+  const task = { ...cluster.first("web"), slot: 4 };
+  const book = new LoadBook();
+  book.sync(cluster.view);
+  const byService = t.mock.method(cluster.view.tasks, "byService");
+  volumeFilter({ tx: cluster.view, book, task, filters: [] });
+  assert.equal(byService.mock.callCount(), 0);
 });
