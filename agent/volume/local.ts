@@ -315,6 +315,9 @@ export class LocalVolumes {
     const open = async (): Promise<void> => {
       const volume = this.#catalog.get(name);
       if (volume !== undefined) await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
+      if (volume?.record.growth === undefined) return;
+      const { settleGrowth } = await import("./btrfs/growth.ts");
+      await this.#catalog.save(await settleGrowth(await (await this.sized()).pool(volume, signal), volume.record));
     };
     return this.#withLock(name, open, signal);
   }

@@ -19,6 +19,14 @@ export interface VolumeRecord {
   readonly mountpoint?: string;
   /** Absent until the volume is first sealed, activated or retired. Read it with `copyOf`. */
   readonly copy?: CopyState;
+  readonly growth?: PendingGrowth | undefined;
+}
+
+export interface PendingGrowth {
+  readonly toBytes: number;
+  /** The sizes of the file and of its file system before the growth. */
+  readonly fileBytes: number;
+  readonly totalBytes: number;
 }
 
 /** The durable part of VolumeDisk. */

@@ -110,6 +110,35 @@ test("a growth that is aborted after the file system has grown is recorded, and 
   assert.equal(await node.resize(128 * MIB), 256 * MIB);
 });
 
+for (const ending of ["a crash", "an error"])
+  for (const [step, sizeBytes] of [
+    ["file", 128 * MIB],
+    ["file system", 256 * MIB],
+  ] as const)
+    test(`after ${ending} in a growth whose ${step} has grown, the volume has its recorded size`, async (t) => {
+      const node = await SizedNode.home(t);
+      const pool = await (await node.volumes.sized()).pool(node.volumes.copies.find(NAME), signal);
+      const grow = pool.grow.bind(pool);
+      const crashed = Promise.withResolvers<undefined>();
+      node.write("file", "kept");
+      t.mock.method(pool, "grow", async (bytes: number) => {
+        if (step === "file") sh(`fallocate --length ${bytes} ${node.image}`);
+        else await grow(bytes, signal);
+        if (ending === "an error") throw new Error("I/O error");
+        crashed.resolve(undefined);
+        await Promise.withResolvers().promise;
+      });
+      const growing = node.resize(256 * MIB);
+      if (ending === "a crash") await crashed.promise.then(() => node.restart());
+      else await (step === "file" ? assert.rejects(growing, /I\/O error/) : growing);
+      const { blocks, bsize } = statfsSync(node.data);
+      const sizes = [blocks * bsize, statSync(node.image).size, (await node.disk())?.capacityBytes];
+      assert.deepEqual(sizes, [sizeBytes, sizeBytes, sizeBytes]);
+      node.powerOff();
+      await node.restart();
+      assert.equal(node.read("file"), "kept");
+    });
+
 test("a backup reads one instant, and its snapshot is deleted afterwards or after a crash", async (t) => {
   const node = await SizedNode.home(t);
   const { withSnapshot } = await node.volumes.sized();

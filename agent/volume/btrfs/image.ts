@@ -6,6 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
+import type { PendingGrowth } from "../record.ts";
 import { checkSpace } from "../space.ts";
 import { run } from "./commands.ts";
 
@@ -13,7 +14,7 @@ import { run } from "./commands.ts";
 export const IMAGE = "btrfs.img";
 /** The kernel refuses to resize a file system to less. */
 export const RESIZED_BYTES_MIN: number = 256 * 2 ** 20;
-const FINISH_MS_MAX = 600_000;
+export const FINISH_MS_MAX = 600_000;
 
 /** Held from the check for free space until the space is taken. */
 const allocating = new Semaphore(1);
@@ -83,6 +84,17 @@ export async function growImage(dir: string, { name, sizeBytes }: Allocation, si
   await run(["losetup", "--set-capacity", device], finishing);
   await run(["btrfs", "filesystem", "resize", "max", poolOf(dir)], finishing);
   await syncPool(dir, finishing);
+}
+
+/** Frees the space that an interrupted `growImage` allocated. Returns false if the file system may be using it. */
+export async function trimImage(dir: string, before: PendingGrowth, signal: AbortSignal): Promise<boolean> {
+  const device = await attachImage(dir, signal);
+  await syncPool(dir, signal);
+  if ((await spaceOf(dir)).totalBytes !== before.totalBytes) return false;
+  if ((await imageBytes(dir)) > before.fileBytes) await truncate(join(dir, IMAGE), before.fileBytes);
+  await syncFile(join(dir, IMAGE));
+  await run(["losetup", "--set-capacity", device], signal);
+  return true;
 }
 
 /** Shrinks a mounted file system. Fails without harm if the data does not fit. */

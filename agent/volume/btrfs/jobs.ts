@@ -9,6 +9,7 @@ import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
 import type { JobHandler, JobRun, LockedVolume } from "../types.ts";
+import { growVolume } from "./growth.ts";
 import { pullCopy, pullReplica } from "./pull.ts";
 import { serve } from "./serve.ts";
 import { type SizedVolumes, optionsOf } from "./sized-volumes.ts";
@@ -57,11 +58,9 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
           throw new SwarmError("FailedPrecondition", `cannot grow volume ${name}: it was created without a size`);
         // A replica takes its size from the home.
         if (isSpare(record)) checkMountable(record);
-        const options = { ...record.options, size: sizeOption(work.value.capacityBytes) };
-        const { capacityBytes } = optionsOf({ options });
+        const { capacityBytes } = optionsOf({ options: { size: sizeOption(work.value.capacityBytes) } });
         if (capacityBytes <= optionsOf(record).capacityBytes) return optionsOf(record).capacityBytes;
-        await (await sized.pool(volume, signal)).grow(capacityBytes, signal);
-        await save({ ...record, options });
+        await growVolume(await sized.pool(volume, signal), { record, save, toBytes: capacityBytes }, signal);
         return capacityBytes;
       };
       return { totalBytes: await copies.locked(name, resize, signal) };

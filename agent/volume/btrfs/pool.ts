@@ -12,8 +12,8 @@ import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
-import { DATA } from "../record.ts";
-import { attachImage, growImage, imageBytes, isMountPoint, poolOf, shrinkImage, syncPool } from "./image.ts";
+import { DATA, type PendingGrowth } from "../record.ts";
+import { attachImage, growImage, imageBytes, isMountPoint, poolOf, shrinkImage, syncPool, trimImage } from "./image.ts";
 import { type Snapshot, type SnapshotInfo, listSnapshots, snapshotIn } from "./snapshots.ts";
 import { SUBVOLUME, deleteSubvolume, hasSubvolume } from "./subvolumes.ts";
 
@@ -138,6 +138,11 @@ export class Pool {
   async grow(sizeBytes: number, signal: AbortSignal): Promise<void> {
     await this.#grow(sizeBytes, signal);
     this.#wantedBytes = sizeBytes;
+  }
+
+  /** Returns false if it is too late. */
+  undoGrowth(growth: PendingGrowth, signal: AbortSignal): Promise<boolean> {
+    return this.#resizing.run(() => trimImage(this.dir, growth, signal), signal);
   }
 
   async shrink(sizeBytes: number, signal: AbortSignal): Promise<void> {
