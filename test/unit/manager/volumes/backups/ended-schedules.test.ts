@@ -6,13 +6,17 @@ import { test } from "node:test";
 import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
+import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
+import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { backupScheduleEnded } from "../../../../../proto/model/monitoring/volume-conditions.ts";
-import { withMeta } from "../../../../../proto/model/service/stack.ts";
-import type { BackupCluster } from "../../../../support/backup-cluster.ts";
+import { STACK_LABEL, withMeta } from "../../../../../proto/model/service/stack.ts";
+import { normalizeUser } from "../../../../../proto/model/users/user.ts";
+import { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { LOCAL } from "../../../../support/network-control.ts";
 import { runCommand } from "../../../../support/run-command.ts";
 import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { local } from "../../../../support/volume-cluster.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 import { database, reportData, schedule } from "./support/series.ts";
 
@@ -103,6 +107,20 @@ test("a removal whose warning nobody sees alerts until someone decides about the
     await cluster.pass();
     assert.equal(backupScheduleEnded(cluster.state("data")), "well");
   }
+});
+
+test("a deployer's Docker client can remove a service that has a schedule", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const backups = { schedules: [schedule("@daily", {})] };
+  cluster.start("db", [local("data")], { backups, labels: { [STACK_LABEL]: "shop" } });
+  await cluster.pass();
+  const user = normalizeUser(
+    User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] } }),
+  );
+  cluster.commit((tx) => tx.users.create(user));
+  await deployerControl(cluster.deps, user).removeService({ ref: "db", hidesWarning: true }, LOCAL);
+  await cluster.pass(60_000);
+  assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /Docker client removed its service/);
 });
 
 test("a volume of standalone containers alerts from the end of its schedule until it is removed", async (t) => {
