@@ -12,15 +12,17 @@ import { ownersOf } from "../../volumes/backups/users.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { homedMounts } from "../../volumes/uses.ts";
 
-/** Throws FailedPrecondition. A size that the service already has may stay, whatever its volumes have. */
+/** Throws FailedPrecondition. The service's current and previous sizes are allowed, whatever its volumes have. */
 export function checkVolumeSizes(view: ReadTx, spec: NormalizedServiceSpec, before?: NormalizedService): void {
   if (before === undefined) return;
   const homed = homedMounts({ ...before, spec }).map(({ source }) => source);
+  const had = before.previousSpec?.task.container.mounts ?? [];
   for (const mount of spec.task.container.mounts) {
     const toBytes = sizedOptionsOf(mount)?.capacityBytes ?? 0;
     const earlier = before.spec.task.container.mounts.filter(({ source }) => source === mount.source);
     const isRaised = earlier.length > 0 && earlier.every((m) => (sizedOptionsOf(m)?.capacityBytes ?? 0) < toBytes);
     if (!isRaised || homed.includes(mount.source) || storageKindOf(mount) !== "local") continue;
+    if (had.some((m) => m.source === mount.source && sizedOptionsOf(m)?.capacityBytes === toBytes)) continue;
     const names = new VolumeNames(view, ({ id }) => (id === before.id ? [mount] : []));
     for (const node of view.nodes.all().filter((each) => meetsPlacement(each, spec.task.placement))) {
       const usersOf = names.on(node);

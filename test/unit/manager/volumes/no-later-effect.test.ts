@@ -199,6 +199,45 @@ for (const [what, options] of Object.entries({ global: GLOBAL, "multi-replica": 
       assert.equal((await deploy("1G", labels)).state, DeploymentState.COMPLETE);
   });
 
+test("a global service can return to its previous size, although a node's volume is smaller", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const deploy = (size: string): Promise<Deployment> =>
+    deployShop(cluster, specOf("shop_db", [replicated("data", { size })], GLOBAL));
+  cluster.exempt.add("shop_db");
+  for (const size of ["2G", "1G"]) await deploy(size);
+  cluster.setDisk("a.data", { capacityBytes: GIB });
+  await cluster.pass();
+  assert.equal((await deploy("2G")).state, DeploymentState.COMPLETE);
+  await assert.rejects(deploy("3G"), /cannot grow/);
+});
+
+for (const remedy of ["failover data --force", "restore data --node host-c --overwrite --stop"])
+  test(`a growth that is pending on a dead node does not block "volume ${remedy}"`, async (t) => {
+    const cluster = await database(t);
+    await cluster.ok("backup data");
+    cluster.silent.add("a");
+    await runOk(cluster, `${GROW} --detach`);
+    cluster.lose("a");
+    await runOk(cluster, `tsswarm volume ${remedy}`);
+    assert.equal(await pending(cluster), "");
+    await recover(cluster);
+    assert.notEqual(cluster.first("db").nodeId, "a");
+  });
+
+test("a cancellation that is pending on a dead node neither blocks nor undoes another failover", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [replicated("data", { replicas: "3" })]);
+  await cluster.pass(60_000);
+  cluster.removeNode("a");
+  cluster.silent.add("b");
+  await cluster.ok("failover data --node host-b --force --detach");
+  cluster.lose("b");
+  await cancelUnanswered(cluster);
+  await runOk(cluster, "tsswarm volume failover data --force");
+  await recover(cluster);
+  assert.equal(cluster.first("db").nodeId, "c");
+});
+
 test("a stack grows a volume that a second service only reads", async (t) => {
   const cluster = await BackupCluster.open(t);
   for (const size of ["1G", "2G"]) {
