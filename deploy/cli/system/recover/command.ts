@@ -6,11 +6,11 @@ import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
 import type { RepositoryRequest } from "../../../../proto/gen/local.ts";
 import type { Recovery } from "../../../../proto/gen/recovery.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import { RECOVERY } from "../../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { confirmed } from "../../confirm.ts";
 import { type Context, print, warn } from "../../context.ts";
+import { checkDaemonSupports } from "../../daemon-feature.ts";
 import { collect, validatedBy } from "../../options.ts";
 import { withRetries } from "../../stack/retry.ts";
 import { unlockKeyText } from "../../swarm/autolock.ts";
@@ -53,9 +53,7 @@ async function recover(context: Context, options: Options): Promise<void> {
   const { signal } = context;
   const source = options.from === undefined ? undefined : await readSource(context, options);
   const local = await context.local();
-  const { version } = await local.version({}, { signal });
-  if (levelOfVersion(version) < RECOVERY.level)
-    throw preconditionError(`this daemon runs ${version}: upgrade it to ${firstReleaseOfLevel(RECOVERY.level)} first`);
+  await checkDaemonSupports(context, { ...RECOVERY, what: "system recover" });
   const { isManager } = await local.info({}, { signal });
   const lostImages = await (isManager ? resume : begin)(context, source, options);
   await withRetries(context, () => printNextSteps(context));
