@@ -11,6 +11,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 import { withConflict } from "./epochs/conflicts.ts";
 import { withReportedOrigin } from "./origin.ts";
+import { withSurvivorConflict } from "./recovery/survivors.ts";
 
 /** Leaves room in a transaction for the cluster and the node. */
 const CHANGES_MAX = 190;
@@ -82,7 +83,7 @@ function storeReport(
   if (next === undefined ? !isStored : isStored && isSame(next, copy)) return true;
   if (!tx.fits(CHANGES_MAX, [copy])) return false;
   if (next === undefined) tx.volumes.remove(copy.id);
-  else putCopies(tx, [next]);
+  else putCopies(tx, [isStored ? next : withSurvivorConflict(tx, next)]);
   return true;
 }
 

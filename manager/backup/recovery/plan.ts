@@ -27,6 +27,8 @@ import { sourceDestination } from "./destination.ts";
 import { volumesToRecover } from "./volumes.ts";
 
 const NAMES_MAX = 10;
+const SURVIVORS =
+  'if a node has survived, its volumes may be newer than these backups: to keep it with its tasks and data, use "tsswarm system restore --from" instead';
 
 interface PlanDeps {
   /** A draft with the backup's state. */
@@ -87,6 +89,7 @@ export async function planRecovery(
       ...listing.warnings,
       ...warnings,
       ...serviceWarnings(view),
+      ...(rehearse || volumes.length === 0 ? [] : [SURVIVORS]),
     ],
   };
 }

@@ -11,6 +11,7 @@ import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { putCopies, withHome } from "../copies.ts";
 import { originFrom, withNewOrigin } from "../origin.ts";
+import { isRecoveryRestore } from "../recovery/survivors.ts";
 import { activateJob, epochJobsOf } from "./jobs.ts";
 
 export interface ActivateOptions {
@@ -65,7 +66,7 @@ function plan(
   const known = [copy, ...others].map((each) => Math.max(epochOf(each), each.retirement?.epoch ?? 0));
   const epoch = assigned?.epoch ?? Math.max(Math.max(...known) + 1, Math.floor(now / 1_000));
   // The data decides the lineage: a staged copy continues what it replaces, and an existing one continues itself.
-  const heirs = stagedId === "" ? [copy, ...previous] : [...previous, copy];
+  const heirs = stagedId === "" ? [copy, ...previous] : [...(isRecoveryRestore(tx, stagedId) ? [] : previous), copy];
   const lineage = assigned?.lineage ?? heirs.map(lineageOf).find((each) => each !== "") ?? `${copy.nodeId}${epoch}`;
   const activation = { lineage, epoch, stagedId, overwrite };
   const replaced = others.filter(

@@ -35,13 +35,16 @@ export function advanceVolume(step: Step, volume: RecoveredVolume): RecoveredVol
   const running = restores.find(isRestoring);
   if (running !== undefined)
     return { ...becomes(volume, State.PENDING, `restoring on ${running.hostname}`), restoreId: running.id };
+  if (services.length > 0 && lostHomesOf(tx, volume).length === 0) {
+    const home = tx.volumes.byName(name).find(({ homeOf }) => homeOf.some((each) => services.includes(each)));
+    const outcome = home === undefined ? "its home was forgotten" : `it uses the copy on ${hostOf(tx, home)}`;
+    return becomes(volume, State.SKIPPED, outcome);
+  }
   const failed = tx.volumeRestores.get(restoreId);
   if (failed !== undefined && (!isLost(tx, failed.nodeId) || failed.snapshotId !== volume.backup?.id)) {
     const what = `backup ${shortBackupId(failed.snapshotId)} could not be restored`;
     return becomes(volume, State.FAILED, `${what}: ${failed.error}`);
   }
-  if (services.length > 0 && lostHomesOf(tx, volume).length === 0)
-    return becomes(volume, State.SKIPPED, "its home was forgotten or replaced");
   return volume.state === State.FAILED ? volume : start(step, volume);
 }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { volumeConflict } from "../../../../manager/alerts/volume-conflict.ts";
 import { beginRecovery, haltRecovery } from "../../../../manager/backup/recovery/begin.ts";
 import { type PlannedRecovery, planRecovery } from "../../../../manager/backup/recovery/plan.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
@@ -32,13 +33,17 @@ const EMPTY = { onVolumeUnavailable: VolumePolicy.EMPTY };
 const START = "--from /backups --force --detach";
 const DAY_MS = 86_400_000;
 
-/** The service db runs on b, which alone has its label. */
-async function open(t: TestContext): Promise<BackupCluster> {
-  const cluster = await BackupCluster.open(t);
+function setCaDigest(cluster: BackupCluster): void {
   cluster.commit((tx) => {
     for (const each of tx.clusters.all())
       tx.clusters.update({ ...each, rootCa: { ...each.rootCa, caDigest: `sha256:${"a".repeat(64)}` } });
   });
+}
+
+/** The service db runs on b, which alone has its label. */
+async function open(t: TestContext): Promise<BackupCluster> {
+  const cluster = await BackupCluster.open(t);
+  setCaDigest(cluster);
   cluster.changeNode("b", (node) => ({ ...node, spec: { ...node.spec, labels: { disk: "ssd" } } }));
   cluster.start("db", [local("data")], { ...EMPTY, constraints: ["node.labels.disk==ssd"] });
   return cluster;
@@ -352,3 +357,48 @@ for (const isRehearsal of [true, false])
     );
     assert.deepEqual(cluster.running("migrate"), []);
   });
+
+test("the plan warns of survivors, whose copies stay as they are and raise an alert after the restore", async (t) => {
+  for (const survivor of ["plain", "active", "replica"] as const) {
+    const cluster = await BackupCluster.open(t);
+    setCaDigest(cluster);
+    const volumeOptions = survivor === "plain" ? {} : { size: "1G", replicas: "2" };
+    for (const id of ["a", "b"]) cluster.setBtrfs(id, true);
+    cluster.start("db", [{ ...local("data"), volumeOptions }]);
+    await cluster.pass(60_000);
+    const disk = defined(cluster.disks.get(survivor === "replica" ? "b.data" : "a.data"), "the copy");
+    save(cluster, "data");
+    await exits(1, recover(cluster, "--from /backups"), /has survived.*system restore --from.*add --force/s);
+    await exits(0, recover(cluster, START));
+    cluster.setBtrfs("m", true);
+    await exits(0, recover(cluster, ""));
+    cluster.setDisk("x.data", disk);
+    await join(cluster, "x");
+    cluster.setBtrfs("x", true);
+    await cluster.pass(DAY_MS);
+    assert.deepEqual(cluster.disks.get("x.data"), disk);
+    assert.match(JSON.stringify(volumeConflict(cluster.view, "data")), /on host-b may have changes/);
+    assert.equal(cluster.first("db").nodeId, "m");
+    const chosen = survivor === "replica" ? "m" : "x";
+    await cluster.ok(`use data ${chosen}`);
+    await cluster.pass(60_000);
+    assert.deepEqual([cluster.first("db").nodeId, volumeConflict(cluster.view, "data")], [chosen, "well"]);
+  }
+});
+
+test("a home that returns during the restore is used instead of the backup", async (t) => {
+  const cluster = await open(t);
+  cluster.createdAtMsOf = () => 1;
+  await cluster.pass(1_000);
+  save(cluster, "data");
+  await exits(0, recover(cluster, START));
+  cluster.silent.add("x");
+  await join(cluster, "x");
+  cluster.setDisk("x.data", {});
+  cluster.reportVolumes("x");
+  cluster.silent.clear();
+  await cluster.pass();
+  assert.match(recoveryOf(cluster.view)?.volumes[0]?.message ?? "", /uses the copy on host-b/);
+  assert.deepEqual([restores(cluster), cluster.first("db").nodeId], [[], "x"]);
+  assert.equal(volumeConflict(cluster.view, "data"), "well");
+});
