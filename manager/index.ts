@@ -14,6 +14,7 @@ export type { PostWebhook } from "./alerts/sender.ts";
 export type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { fetchClusterState, openBackupImages } from "./backup/from-repository.ts";
+export { loadLastCopies } from "./images/earlier-backups.ts";
 export { openFetchedState, planRecovery } from "./backup/recovery/plan.ts";
 export { Manager } from "./manager.ts";
 export type { ImageLookupState } from "./image-lookup.ts";

@@ -24,6 +24,7 @@ import type { VerifyImage } from "../proto/model/users/images.ts";
 import type { ImageExporter } from "../proto/model/image/backup.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
 import type { BackupRepository } from "../proto/gen/backup-specs.ts";
+import type { MissingImage } from "../proto/gen/backups.ts";
 import type { Recovery } from "../proto/gen/recovery.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
@@ -80,6 +81,7 @@ export interface JoinGroupRequest {
 
 /** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
 export interface RecoveryStart {
+  readonly missingImages: readonly MissingImage[];
   readonly recovery: Recovery;
   /** The destination that the state came from, and where it is now. */
   readonly destinationId: string;

@@ -3,12 +3,15 @@
 
 import { createHash } from "node:crypto";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { MissingImage } from "../../proto/gen/backups.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 
 const MAGIC = Buffer.from("tsswarm backup\n");
 const VERSION = 1;
 const CHUNK_BYTES_MAX = 262_144;
 const HEADER_BYTES_MAX = 65_536;
+/** As many as fit in the header. */
+const MISSING_IMAGES_MAX = 200;
 const STATE_BYTES_MAX = 1_073_741_824;
 const DIGEST_BYTES = 32;
 
@@ -19,6 +22,7 @@ export interface BackupHeader {
   readonly createdAtMs: number;
   /** The digest of the list of images that are stored beside the state, in a repository. */
   readonly imageCatalog?: string | undefined;
+  readonly missingImages?: readonly MissingImage[] | undefined;
 }
 
 export interface Backup extends BackupHeader {
@@ -40,7 +44,10 @@ export function* encodeBackup(
     return bytes;
   };
   const { clusterId, createdAtMs, imageCatalog, index } = header;
-  const text = Buffer.from(JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog }));
+  const missingImages = header.missingImages?.slice(0, MISSING_IMAGES_MAX);
+  const text = Buffer.from(
+    JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog, missingImages }),
+  );
   yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
     for (let from = 0; from < piece.byteLength; from += CHUNK_BYTES_MAX) {
@@ -82,7 +89,7 @@ function parseHeader(text: Buffer): BackupHeader {
   } catch (error) {
     throw invalidBackup(`its header cannot be read: ${errorText(error)}`);
   }
-  const { clusterId, createdAtMs, imageCatalog, index, version } = header;
+  const { clusterId, createdAtMs, imageCatalog, index, missingImages, version } = header;
   if (version !== VERSION)
     throw invalidBackup(
       `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
@@ -94,6 +101,7 @@ function parseHeader(text: Buffer): BackupHeader {
     createdAtMs: createdAtMs as number,
     index: index as number,
     ...(typeof imageCatalog === "string" && { imageCatalog }),
+    ...(Array.isArray(missingImages) && { missingImages }),
   };
 }
 

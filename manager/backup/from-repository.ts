@@ -46,7 +46,7 @@ export async function fetchClusterState(
       });
     },
   );
-  const { clusterId, createdAtMs, imageCatalog, index } = await authenticate(chunks, passphrase).catch(
+  const { clusterId, createdAtMs, imageCatalog, index, missingImages } = await authenticate(chunks, passphrase).catch(
     (error: unknown) => {
       if (!isSwarmError(error, "InvalidArgument")) throw error;
       const why = "it may be forged, or older than a change of the passphrase";
@@ -57,7 +57,7 @@ export async function fetchClusterState(
     throw preconditionError(
       `${name} is listed as the newest, but holds the state of cluster ${clusterId} from ${new Date(createdAtMs).toISOString()}: a node may have uploaded it again; ${LIST}`,
     );
-  return { id: listed.id, clusterId, createdAtMs, index, imageCatalog, chunks };
+  return { id: listed.id, clusterId, createdAtMs, index, imageCatalog, missingImages, chunks };
 }
 
 function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
@@ -86,7 +86,15 @@ export async function openBackupImages(
   request: StateRequest,
   signal: AbortSignal,
 ): Promise<BackupSource | undefined> {
-  const { id: backupId, imageCatalog: catalog } = await fetchClusterState(repositories, request, signal);
+  const {
+    id: backupId,
+    imageCatalog: catalog,
+    missingImages = [],
+  } = await fetchClusterState(repositories, request, signal);
   if (catalog === undefined) return undefined;
-  return { catalog, read: (digest) => repositories.fetchBlob(request.repository, { backupId, digest }, signal) };
+  return {
+    catalog,
+    missingImages,
+    read: (digest) => repositories.fetchBlob(request.repository, { backupId, digest }, signal),
+  };
 }

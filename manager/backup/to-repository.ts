@@ -51,6 +51,7 @@ export async function backUpClusterState(
       index: store.version,
       createdAtMs: clock.now(),
       imageCatalog: exported?.catalog,
+      missingImages,
     };
     const chunks = encryptBackup(encodeBackup(header, store.save()), passphrase, random);
     const state = {

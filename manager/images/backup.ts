@@ -1,15 +1,15 @@
 // Collects, for a backup of the cluster's state, the images that services need and no registry is known to have.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
 import { shortList } from "../../proto/base/short-list.ts";
-import type { BackupState, MissingImage } from "../../proto/gen/backups.ts";
+import type { MissingImage } from "../../proto/gen/backups.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
-import type { BackupImage, BackupSource, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
+import type { BackupImage, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import { repositoryOfImage, tagOfImage } from "../../proto/model/image/reference.ts";
 import { imageDigestOf, imageWithDigest } from "../../proto/model/image/service-image.ts";
 import { shortBackupId } from "../../proto/model/volume/backup-health.ts";
 import { imageNeeds } from "../store/image-needs.ts";
+import { type OpenBackup, type PreviousBackup, lastCopies, loadLastCopies } from "./earlier-backups.ts";
 import { localNames } from "./names.ts";
 import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
 
@@ -28,56 +28,52 @@ export interface IncludedImages {
 export interface ImagesRequest<T> {
   readonly use: (included: IncludedImages) => Promise<T>;
   /** The destination's latest backup of the state. */
-  readonly previous: Pick<BackupState, "missingImages" | "snapshotId"> | undefined;
-  readonly open: (backupId: string) => Promise<BackupSource | undefined>;
+  readonly previous: PreviousBackup | undefined;
+  readonly open: OpenBackup;
 }
 
 /** Bounds the warnings, which are stored. */
 const NAMED_MAX = 50;
 const PROBLEMS_MAX = 8;
+/** How often the images are collected again because another one was deployed meanwhile. */
+const RETRIES_MAX = 2;
 
 /** The state that `use` saves before it first waits is the one that the warnings describe. */
 export async function withBackupImages<T>(
   deps: BackupImagesDeps,
   { open, previous, use }: ImagesRequest<T>,
   signal: AbortSignal,
+  retries: number = RETRIES_MAX,
 ): Promise<T> {
   await awaitReports(deps, signal);
   const unfetched = new Map<string, string>();
-  for (const image of await lackedByLeader(deps, signal))
-    unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
-  const unprovided = [...unfetched].filter(([, why]) => why !== "").map(([digest]) => digest);
-  for (const [id, wanted] of Map.groupBy(lastCopies(previous, unprovided), ({ backupId }) => backupId))
-    try {
-      const source = await open(id);
-      const only = wanted.map(({ digest }) => digest);
-      if (source !== undefined) await Array.fromAsync(deps.exporter.restore({ ...source, only }, signal));
-    } catch (error) {
-      signal.throwIfAborted();
-      // The warnings name the images that are still missing, and the next backup tries again.
-      if (!isSwarmError(error)) throw error;
-    }
+  const lacked = await lackedByLeader(deps, signal);
+  const before = new Set(localImages(deps).map(({ digest }) => digest));
+  for (const image of lacked) unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
+  const unprovided = lacked.filter(({ digest }) => unfetched.get(digest) !== "");
+  await loadLastCopies({ images: deps.exporter, open }, lastCopies(previous, unprovided), signal);
   const images = localImages(deps);
-  if (images.length === 0) return use({ missingImages: [], warnings: unpinnedWarnings(deps) });
+  const unpinned = unpinnedImages(deps);
+  if (images.length + unpinned.length === 0) return use({ missingImages: [], warnings: [] });
   const include = (exported: ExportedImages): Promise<T> => {
-    const missing = images
-      .map(({ digest }) => digest)
-      .filter((digest) => exported.failures.has(digest) || missingInUse(deps, exported, digest).length > 0);
-    const missingImages = lastCopies(previous, missing);
-    const kept = [...new Set(missingImages.map(({ backupId }) => shortBackupId(backupId)))];
-    const warnings = [...warningsOf(deps, { images, exported, unfetched }), ...unpinnedWarnings(deps)];
+    const stored = new Set(images.map(({ digest }) => digest).filter((digest) => !exported.failures.has(digest)));
+    const missing = localImages(deps).filter(
+      ({ digest }) => !stored.has(digest) || missingInUse(deps, exported, digest).length > 0,
+    );
+    if (retries > 0 && missing.some(({ digest }) => !before.has(digest)))
+      return withBackupImages(deps, { open, previous, use }, signal, retries - 1);
+    const missingImages = lastCopies(previous, [...missing, ...unpinned.map((name) => ({ name, digest: "" }))]);
+    const kept = [...new Set(missingImages.flatMap(({ backupId }) => shortBackupId(backupId) || []))];
+    const warnings = [...warningsOf(deps, { images, exported, unfetched })];
+    if (unpinned.length > 0)
+      warnings.push(
+        `images that only workers have named are NOT in the backup (${shortList(unpinned, NAMED_MAX)}): load them on a manager, and back up again`,
+      );
     if (kept.length > 0)
       warnings.push(`backups that may have the missing images are kept: ${shortList(kept, PROBLEMS_MAX)}`);
     return use({ exported, missingImages, warnings });
   };
   return deps.exporter.export(images, include, signal);
-}
-
-/** Names, for each image, the newest backup that is not known to lack it. */
-function lastCopies(previous: ImagesRequest<unknown>["previous"], digests: readonly string[]): readonly MissingImage[] {
-  if (previous === undefined || previous.snapshotId === "") return [];
-  const { missingImages, snapshotId: backupId } = previous;
-  return digests.map((digest) => missingImages.find((each) => each.digest === digest) ?? { digest, backupId });
 }
 
 function localImages(deps: TransferDeps): readonly BackupImage[] {
@@ -180,13 +176,9 @@ function warningsOf(
 }
 
 /** Workers are not trusted to say which image a name stands for. */
-function unpinnedWarnings({ sources, store }: TransferDeps): readonly string[] {
+function unpinnedImages({ sources, store }: TransferDeps): readonly string[] {
   const names = [...imageNeeds(store.view())]
     .filter(({ container }) => imageDigestOf(container) === undefined)
     .flatMap(({ container }) => tagOfImage(container.image) ?? []);
-  const lost = [...new Set(names)].filter((tag) => sources.locations.isLocalToWorkers(tag)).sort();
-  if (lost.length === 0) return [];
-  return [
-    `images that only workers have named are NOT in the backup (${shortList(lost, NAMED_MAX)}): load them on a manager, and back up again`,
-  ];
+  return [...new Set(names)].filter((tag) => sources.locations.isLocalToWorkers(tag)).sort();
 }

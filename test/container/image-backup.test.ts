@@ -5,12 +5,19 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { digestHex } from "../../agent/image/image-config.ts";
+import { recoveryHandlers } from "../../deploy/daemon/grpc/recovery-handlers.ts";
+import { encryptBackup } from "../../manager/backup/encryption.ts";
+import { encodeBackup } from "../../manager/backup/format.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { systemRandom } from "../../proto/base/random.ts";
+import { RepositoryRequest } from "../../proto/gen/local.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { imageWithDigest } from "../../proto/model/image/service-image.ts";
+import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
+import { LOCAL } from "../support/network-control.ts";
 import { assertClean, load, openStore, refused, signal } from "./support/image-archives.ts";
-import { ImageCluster, restore } from "./support/image-cluster.ts";
+import { type Backup, ImageCluster, restore } from "./support/image-cluster.ts";
 import { dockerArchive, hex, upper, webOne } from "./support/image-recipes.ts";
 
 test("it has the running release, the rollback target and mounted images, but none that a registry has", async () => {
@@ -58,6 +65,7 @@ test("an image that no node provides is taken from the previous backup, or else 
   assert.deepEqual((await cluster.backUp(first)).warnings, first.warnings);
   await cluster.deploy({ image: (await cluster.build("w1", { image: "edge:1" })).image });
   assert.match((await cluster.backUp()).warnings.join(), /only workers have named are NOT in the backup \(edge:1\)/);
+  assert.deepEqual((await cluster.backUp(first)).missingImages, [{ digest: "", name: "edge:1", backupId: "" }]);
 });
 
 test("a changed layer fails only its image, and a changed catalog is rejected", async () => {
@@ -104,7 +112,47 @@ test("the backup with an image's last copy is remembered until it can be read", 
     return first.read(digest);
   };
   const third = await cluster.backUp(await cluster.backUp({ ...first, read }));
-  assert.deepEqual(third.missingImages, [{ digest: app.imageDigest, backupId: first.dir }]);
+  assert.deepEqual(third.missingImages, [{ digest: app.imageDigest, name: "app:1", backupId: first.dir }]);
   const { missingImages, warnings } = await cluster.backUp(third);
   assert.deepEqual([missingImages, warnings], [[], first.warnings]);
+});
+
+test("a recovery takes a missing image from the earlier backup, or reports it", async () => {
+  const cluster = await ImageCluster.open("m1", "m2");
+  const app = await cluster.build("m2", { image: "app:1", stacks: ["shop"] });
+  await cluster.deploy(app);
+  const first = await cluster.backUp();
+  await cluster.on("m1").remove(app.imageDigest, { force: true }, signal);
+  await cluster.setDown("m2", true);
+  assert.equal((await cluster.backUp()).missingImages.length, 1, "also without an earlier backup");
+  const second = await cluster.backUp({ ...first, read: () => first.read(app.imageDigest) });
+  const { store } = await openStore();
+  const recover = (...backups: readonly Backup[]): Promise<string[]> => {
+    const byId = (id: string): Backup => backups.find(({ dir }) => dir === id) ?? assert.fail(id);
+    const listed = backups.map(({ dir }) => ({ id: dir }) as StoredBackup);
+    const repositories: Partial<Repositories> = {
+      list: () => Promise.resolve({ backups: listed, isTruncated: false }),
+      fetchBlob: (_, { backupId, digest }) => byId(backupId).read(digest),
+      fetchState: (_, id) => {
+        const header = { ...byId(id), imageCatalog: byId(id).catalog, clusterId: "c1", index: 1, createdAtMs: 1 };
+        return encryptBackup(encodeBackup(header, []), "hush", systemRandom);
+      },
+    };
+    const request = RepositoryRequest.create({ repository: { url: "/b" }, passphrase: "hush", backupRef: second.dir });
+    const loaded = recoveryHandlers(repositories as Repositories, store).loadBackupImages(request, LOCAL);
+    return Array.fromAsync(loaded, ({ error }) => error);
+  };
+  assert.match((await recover(second)).join(), /the backup lacks it/);
+  assert.deepEqual(await recover(second, first), [""]);
+  assert.partialDeepStrictEqual(store.inventoryTags(), [{ tag: "app:1", digest: app.imageDigest, stacks: ["shop"] }]);
+});
+
+test("an image that is deployed while the backup runs is included", async (t) => {
+  const cluster = await ImageCluster.open("m1");
+  await cluster.deploy(await cluster.build("m1", { image: "app:1" }));
+  const late = await cluster.build("m1", { image: "late:1" });
+  const leader = cluster.on("m1");
+  const deployFirst: typeof leader.export = (...args) => cluster.deploy(late).then(() => leader.export(...args));
+  t.mock.method(leader, "export", deployFirst, { times: 1 });
+  assert.deepEqual(await restore((await openStore()).store, await cluster.backUp()), ["", ""]);
 });

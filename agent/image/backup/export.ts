@@ -18,7 +18,7 @@ import { bytesOf } from "../transfer/fetch-image.ts";
 export interface CatalogEntry extends BackupImage {
   /** From the root document to the manifest of the platform that the node had unpacked. */
   readonly manifests: readonly Descriptor[];
-  /** Every blob, of all platforms. */
+  /** Every blob, of all platforms. Empty if the backup lacks the image, and only has its names. */
   readonly content: readonly Descriptor[];
 }
 
@@ -45,6 +45,7 @@ export async function exportImages<T>(
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;
         failures.set(image.digest, errorText(error));
+        entries.push({ ...image, manifests: [], content: [] });
       }
     }
     const bytes = Buffer.from(JSON.stringify(entries));

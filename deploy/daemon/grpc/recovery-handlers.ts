@@ -5,6 +5,7 @@ import { errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts"
 import { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { LocalService, RepositoryRequest } from "../../../proto/gen/local.ts";
+import type { BackupSource } from "../../../proto/model/image/backup.ts";
 import { type Repositories, withPassphrase, wrongPassphrase } from "../../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
@@ -35,11 +36,14 @@ export function recoveryHandlers(
     },
     async *loadBackupImages(request, { signal }) {
       const repository = repositoryOf(request);
-      const { openBackupImages } = await import("../../../manager/index.ts");
-      const wanted = { repository, passphrase: request.passphrase, ref: request.backupRef };
-      const source = await openBackupImages(repositories, wanted, signal).catch(wrongPassphrase(repository));
+      const { loadLastCopies, openBackupImages } = await import("../../../manager/index.ts");
+      const open = (ref: string): Promise<BackupSource | undefined> =>
+        openBackupImages(repositories, { repository, passphrase: request.passphrase, ref }, signal);
+      const source = await open(request.backupRef).catch(wrongPassphrase(repository));
+      if (source === undefined) return;
+      await loadLastCopies({ images, open }, source.missingImages, signal);
       try {
-        if (source !== undefined) yield* images.restore(source, signal);
+        yield* images.restore(source, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;

@@ -17,7 +17,7 @@ import type { RecoveryStart } from "../../types.ts";
 
 export async function beginRecovery(
   draft: Store,
-  { destinationId, recovery, repository }: RecoveryStart,
+  { destinationId, missingImages, recovery, repository }: RecoveryStart,
   { nodeId, random }: { readonly nodeId: string; readonly random: Random },
 ): Promise<void> {
   await draft.update((tx) => {
@@ -34,6 +34,10 @@ export async function beginRecovery(
     const readOnly = recovery.rehearsal || undefined;
     await draft.update((tx) => tx.backupDestinations.update({ ...destination, repository: { ...located, readOnly } }));
   }
+  // A state names the backup before its own. Images that cannot be loaded now must be looked for in this one.
+  for (const state of draft.view().backupStates.byVolume(""))
+    if (state.destinationId === destinationId)
+      await draft.update((tx) => tx.backupStates.update({ ...state, snapshotId: recovery.backupId, missingImages }));
   await removeLostNodes(draft, nodeId);
   for (const volume of recovery.volumes)
     if (volume.state === State.SKIPPED) await draft.update((tx) => forgetHomes(tx, volume));

@@ -39,7 +39,7 @@ interface PlanDeps {
 }
 
 export interface RecoveryRequest extends StateRequest {
-  readonly state: Pick<FetchedState, "clusterId" | "createdAtMs" | "id">;
+  readonly state: Pick<FetchedState, "clusterId" | "createdAtMs" | "id" | "missingImages">;
   readonly rehearse: boolean;
   readonly skip: readonly string[];
 }
@@ -77,9 +77,11 @@ export async function planRecovery(
       .filter(({ id }) => view.tasks.byService(id).some(({ status }) => status.state === TaskState.RUNNING))
       .map(({ id }) => id),
   };
+  const { missingImages = [] } = state;
+  const lacked = missingImages.map(({ name }) => name);
   const before = destination.repository?.url;
   return {
-    ...{ recovery, repository, needsKey, destinationId: destination.id },
+    ...{ recovery, repository, needsKey, missingImages, destinationId: destination.id },
     warnings: [
       ...(before === repository.url
         ? []
@@ -88,6 +90,11 @@ export async function planRecovery(
       ...listing.errors.map((error) => `newer backups may be missing from this plan: ${error}`),
       ...listing.warnings,
       ...warnings,
+      ...(lacked.length === 0
+        ? []
+        : [
+            `the backup lacks these images, so build or load those that no earlier backup provides: ${shortList(lacked, NAMES_MAX)}`,
+          ]),
       ...serviceWarnings(view),
       ...(rehearse || volumes.length === 0 ? [] : [SURVIVORS]),
     ],

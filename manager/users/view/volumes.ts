@@ -7,6 +7,7 @@ import type {
   BackupRun,
   BackupState,
   EarlierSeries,
+  MissingImage,
   ScheduleState,
   VolumeRestore,
 } from "../../../proto/gen/backups.ts";
@@ -73,7 +74,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     meta,
     error: progressText,
     cleanupError: progressText,
-    missingImages: () => [],
+    missingImages: each(maskOf<MissingImage>()(["digest", "name", "backupId"], {})),
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
     schedules: each(maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs"], { schedule: backupSchedule })),

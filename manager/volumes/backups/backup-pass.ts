@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
-import { backupErrorOf, nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
+import { nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
 import type {
   NormalizedBackupDestination,
   NormalizedBackupState,
@@ -164,7 +164,7 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
     const expiresAtMs = Math.max(state.succeededAtMs, state.failedAtMs) + UNSCHEDULED_MS;
     if (now < expiresAtMs) return expiresAtMs;
     if (state.succeededAtMs === 0 && state.endedAtMs === 0) tx.backupStates.remove(state.id);
-    else if (backupErrorOf(state) !== "" || state.warnings.length > 0)
+    else if (state.error !== "" || state.cleanupError !== "" || state.warnings.length > 0)
       tx.backupStates.update({ ...state, error: "", cleanupError: "", warnings: [] });
     return null;
   }

@@ -1,5 +1,6 @@
 // What the leader needs from its node's image store to include images in a backup of the cluster's state.
 
+import type { MissingImage } from "../../gen/backups.ts";
 import type { LoadedBackupImage } from "../../gen/local.ts";
 import type { OwnedTag } from "../users/images.ts";
 
@@ -26,6 +27,7 @@ export interface BackupSource {
   /** From the authenticated state. */
   readonly catalog: string;
   readonly read: (digest: string) => AsyncIterable<Uint8Array>;
+  readonly missingImages: readonly MissingImage[];
   /** Loads only the images with these digests, and no tags. */
   readonly only?: readonly string[];
 }

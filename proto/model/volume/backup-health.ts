@@ -2,6 +2,7 @@
 // the CLI all use this rule.
 
 import type { UnixMs } from "../../base/clock.ts";
+import { shortList } from "../../base/short-list.ts";
 import { printUtc } from "../../base/timestamp.ts";
 import { printDecimalBytes } from "../../base/units.ts";
 import type { ListedBackup } from "../../gen/backup-control.ts";
@@ -14,10 +15,11 @@ export const OVERDUE_AFTER_MS = 3_600_000;
 /** After this many retries, a backup is attempted only at its scheduled times. */
 const RETRIES_MAX = 6;
 const RETRY_FIRST_MS = 30_000;
+const NAMED_MAX = 5;
 
 export type BackupHealth = "ok" | "failed" | "overdue";
 
-type Progress = Pick<BackupState, "dueAtMs" | "error" | "cleanupError">;
+type Progress = Pick<BackupState, "dueAtMs" | "error" | "cleanupError" | "missingImages">;
 
 /** A failure lasts until the next success, and takes precedence. */
 export function backupHealthOf(state: Progress, now: UnixMs): BackupHealth {
@@ -25,9 +27,16 @@ export function backupHealthOf(state: Progress, now: UnixMs): BackupHealth {
   return now >= (overdueAtMs(state) ?? Infinity) ? "overdue" : "ok";
 }
 
-/** Why the latest backup, or the removal of old ones after it, failed. Empty if neither did. */
-export function backupErrorOf({ cleanupError, error }: Progress): string {
-  return error === "" ? cleanupError : error;
+/** Why the latest backup failed or is incomplete, or why old ones were not removed after it. Empty if all is well. */
+export function backupErrorOf(state: Progress): string {
+  return state.error || whyIncomplete(state) || state.cleanupError;
+}
+
+/** Empty if the latest backup has every image that it needs. */
+export function whyIncomplete({ missingImages }: Progress): string {
+  if (missingImages.length === 0) return "";
+  const names = shortList([...new Set(missingImages.map(({ name }) => name))], NAMED_MAX);
+  return `the backup lacks images that services need (${names}): load or pull them on a manager, and back up again`;
 }
 
 /** When the health changes without a change to the state. Undefined without a schedule. */

@@ -25,7 +25,7 @@ import { ManualClock } from "../../support/manual-clock.ts";
 import { load, openStore, scratch, signal } from "./image-archives.ts";
 import { dockerArchive, layerOf } from "./image-recipes.ts";
 
-export interface Backup extends BackupSource, Pick<IncludedImages, "missingImages"> {
+export interface Backup extends BackupSource {
   readonly dir: string;
   readonly warnings: readonly string[];
 }

@@ -76,7 +76,8 @@ function plan(
   const draft = draftStore(deps.clock, { bytes: Buffer.concat([...store.save()]), index: store.version });
   const repositories = { ...defined(deps.repositories, "the repositories"), ...more };
   const repository = BackupRepository.create({ url: "/backups", ...request.source?.repository, password: "hush" });
-  const state = { id: "5".repeat(64), clusterId: "cluster", createdAtMs: nowMs };
+  const missingImages = [{ digest: "sha256:1", name: "app:1", backupId: "4" }];
+  const state = { missingImages, id: "5".repeat(64), clusterId: "cluster", createdAtMs: nowMs };
   const wanted = { ...request, repository, state, passphrase: "hush", ref: "" };
   return planRecovery({ ...deps, repositories, store: draft }, wanted, new AbortController().signal);
 }
@@ -401,4 +402,12 @@ test("a home that returns during the restore is used instead of the backup", asy
   assert.match(recoveryOf(cluster.view)?.volumes[0]?.message ?? "", /uses the copy on host-b/);
   assert.deepEqual([restores(cluster), cluster.first("db").nodeId], [[], "x"]);
   assert.equal(volumeConflict(cluster.view, "data"), "well");
+});
+
+test("the plan names missing images, and later backups know where to look for images", async (t) => {
+  const cluster = await open(t);
+  await cluster.ok("backup --cluster-state");
+  await exits(0, recover(cluster, START), /lacks these images.*: app:1/);
+  await cluster.pass(30 * DAY_MS);
+  assert.partialDeepStrictEqual(cluster.state(""), { snapshotId: "5".repeat(64), missingImages: [{ backupId: "4" }] });
 });

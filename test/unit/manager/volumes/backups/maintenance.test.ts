@@ -12,6 +12,7 @@ import { type VolumeJobStatus, VolumeJobStatus_State } from "../../../../../prot
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { damageMark } from "../../../../../proto/model/volume/damage.ts";
 import { REPOSITORY_BUSY } from "../../../../../proto/model/volume/repository.ts";
+import { backupFailed } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import { BackupCluster } from "../../../../support/backup-cluster.ts";
 import { local } from "../../../../support/volume-cluster.ts";
 
@@ -252,17 +253,19 @@ test("a restore that a lost node was installing keeps only its own backup", asyn
   assert.deepEqual([numbers(cluster), callsOf(cluster, "prune").length], [[1, 4], 1]);
 });
 
-test("retention keeps the last copy of an image until a backup lacks none", async (t) => {
+test("retention keeps the last copy of an image, and an alert fires, until a backup lacks none", async (t) => {
   const cluster = await BackupCluster.open(t);
   await cluster.ok("backup --cluster-state --schedule @hourly");
   for (let hour = 0; hour < 3; hour += 1) await cluster.pass(HOUR_MS);
-  const missingImages = [{ digest: "sha256:1", backupId: cluster.backups[0]?.id ?? "" }];
+  const missingImages = [{ digest: "sha256:1", name: "app:1", backupId: cluster.backups[0]?.id ?? "" }];
   cluster.commit((tx) => tx.backupStates.update({ ...cluster.state(""), missingImages }));
   await cluster.ok("backup --cluster-state --schedule @hourly --keep-last 1");
   await cluster.ok("destination prune");
   assert.deepEqual(numbers(cluster), [1, 3]);
+  assert.match(JSON.stringify(backupFailed(cluster.state(""), cluster.nowMs)), /lacks images .*app:1/);
   await cluster.pass(HOUR_MS);
   assert.deepEqual(numbers(cluster), [4]);
+  assert.equal(backupFailed(cluster.state(""), cluster.nowMs), "well");
 });
 
 test("retention fails at once while the extent of the damage is unknown", async (t) => {
