@@ -87,7 +87,8 @@ function localImages(deps: TransferDeps): readonly BackupImage[] {
     return { ...need, container: { ...need.container, imageDigest } };
   };
   const needs = [...imageNeeds(view)].map(pinned).filter(({ container }) => locations.mayBeOnlyLocal(container));
-  const names = Map.groupBy(localNames(deps, needs, reported), ({ digest }) => digest);
+  const recorded = view.nodes.all().flatMap(({ imageTags }) => imageTags);
+  const names = Map.groupBy(localNames(deps, needs, [...reported, ...recorded]), ({ digest }) => digest);
   const containers = new Map(needs.map(({ container }) => [imageDigestOf(container) ?? "", container]));
   return [...containers]
     .map(([digest, container]) => ({

@@ -10,6 +10,7 @@ import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageNeeds } from "../store/image-needs.ts";
 import { type LocalName, localNames } from "./names.ts";
+import { recordTags } from "./recorded-tags.ts";
 import type { TransferDeps } from "./transfer.ts";
 
 export interface Handover {
@@ -29,6 +30,12 @@ export class NameInheritance {
 
   constructor(deps: Pick<TransferDeps, "sources" | "store">) {
     this.#deps = deps;
+    for (const { id, imageTags } of deps.store.view().nodes.all()) this.#reported.set(id, imageTags);
+  }
+
+  /** Stores what the next leader starts from. */
+  record(): Promise<void> {
+    return recordTags(this.#deps, this.#reported);
   }
 
   /** Call it after each report. */

@@ -19,7 +19,7 @@ export const REPORTS_MS = 15_000;
 const POLL_MS = 250;
 const COPY_MS_MAX = 30 * 60_000;
 
-export function haveAllReported({ sources, store }: TransferDeps): boolean {
+export function haveAllReported({ sources, store }: Pick<TransferDeps, "sources" | "store">): boolean {
   return [...store.view().nodes.all()].every(
     ({ id, status }) => status.state === NodeStatus_State.DOWN || sources.takesPart(id),
   );

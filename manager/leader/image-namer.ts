@@ -1,6 +1,7 @@
 // Passes the names of local images on to other managers, as manager/images/inheritance.ts plans it.
 
 import { Backoff } from "../../proto/base/backoff.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import { NameInheritance } from "../images/inheritance.ts";
@@ -37,17 +38,29 @@ export class ImageNamer {
         await this.#changed.wait(signal);
         await clock.sleep(COLLECT_MS, signal);
         const handovers = this.#names.plan();
+        const isRecorded = await this.#record();
         for (const handover of handovers) {
           const error = await transferImage(this.#options, handover, signal);
           const fields = { image: handover.image.name, node: nodeName(handover.node) };
           if (error === "") logger.info("updated an image name that a manager inherited", fields);
           else logger.warn("failed to pass an image name to another manager; retrying", { ...fields, error });
         }
-        if (handovers.length === 0) backoff.reset();
+        if (isRecorded && handovers.length === 0) backoff.reset();
         else await clock.sleep(backoff.nextMs(), signal).then(() => this.#wake());
       }
     } finally {
       unsubscribe();
+    }
+  }
+
+  async #record(): Promise<boolean> {
+    try {
+      await this.#names.record();
+      return true;
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      this.#options.logger.warn("failed to store the names of local images; retrying", { error: errorText(error) });
+      return false;
     }
   }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
 import { load, openStore, signal } from "./support/image-archives.ts";
 import { ImageCluster } from "./support/image-cluster.ts";
@@ -36,7 +37,30 @@ test("a name that no service uses is held while its manager is down, and can be 
   assert.deepEqual(await cluster.holdersOf("app:1"), []);
 });
 
-test("after the leader died, services supply the names that their deployers could build", async () => {
+test("any name outlives the leader that built it, unless it was pushed or only a service claims it", async () => {
+  const cluster = await ImageCluster.open("m1", "m2");
+  const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] as readonly string[] };
+  await cluster.store.update((tx) => tx.users.create(normalizeUser(User.fromPartial({ id: "u1", spec }))));
+  for (const image of ["acme/web:1", "app:1"])
+    await cluster.deploy(await cluster.build("m1", { image, stacks: ["shop"], copies: ["m2"] }));
+  await cluster.deploy({ ...(await cluster.build("m1", { image: "spare:1", copies: ["m2"] })), image: "postgres:17" });
+  const pushed = await cluster.build("m1", { image: "acme/api:1", copies: ["m2"] });
+  await cluster.deploy(pushed);
+  assert.deepEqual(await cluster.holdersOf("acme/api:1"), ["m1"]);
+  await cluster.on("m1").pushed(pushed.image, parseImageReference(pushed.image), pushed.imageDigest);
+  await cluster.holdersOf("acme/api:1");
+  const { version } = cluster.store;
+  await cluster.holdersOf("acme/api:1");
+  assert.equal(cluster.store.version, version, "only changes are written");
+  await cluster.setDown("m1", true);
+  cluster.newLeader();
+  for (const name of ["acme/web:1", "app:1"]) assert.deepEqual(await cluster.holdersOf(name), ["m2 shop"]);
+  assert.deepEqual(await cluster.holdersOf("spare:1"), ["m2"]);
+  for (const name of ["acme/api:1", "postgres:17"]) assert.deepEqual(await cluster.holdersOf(name), []);
+  assert.deepEqual(cluster.store.view().nodes.get("m1")?.imageTags, []);
+});
+
+test("if the leader died before it stored them, services supply the names that their deployers could build", async () => {
   const cluster = await ImageCluster.open("m1", "m2");
   const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] as readonly string[] };
   await cluster.store.update((tx) => tx.users.create(normalizeUser(User.fromPartial({ id: "u1", spec }))));

@@ -8,7 +8,7 @@ import { labNodePaths, switchNamespace } from "../../deploy/lab/lab.ts";
 import { BIN_DIR, unmountAll } from "../../deploy/lab/process.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { eventually } from "../cluster/support/timeouts.ts";
+import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { serveSftp } from "./support/sftp.ts";
 
 const lab = await openTestLab({ name: "locimg", managers: 2, workers: 1 });
@@ -85,6 +85,10 @@ test("a name passes to another manager, and is withdrawn when its own returns", 
       () => `m1 ${isNamed ? "has" : "lacks"} tool:1`,
     );
   await untilNamed(false);
+  await eventually(async () => {
+    const { imageTags } = await lab.control.getNode({ ref: "m2" }, { signal: bound() });
+    return imageTags.find(({ tag }) => tag === "tool:1");
+  });
   await lab.run("node", "demote", "m2");
   await untilNamed(true);
   await lab.run("node", "promote", "m2");

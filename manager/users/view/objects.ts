@@ -72,6 +72,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
   {
     meta,
     spec: nodeSpec,
+    imageTags: () => [],
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),

@@ -48,6 +48,14 @@ const VOLUME_CONFLICTS: Feature = {
   otherwise: "store",
 };
 
+/** An older leader drops them, and the next one records them again. */
+const IMAGE_NAMES: Feature = {
+  level: 4,
+  what: "recording a manager's image names",
+  fields: ["Node.imageTags"],
+  otherwise: "store",
+};
+
 export const BACKUPS: Feature = {
   level: 3,
   what: "a backup destination or schedule",
@@ -153,6 +161,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   VOLUME_PLACEMENT,
   VOLUME_STACK_LABEL,
   VOLUME_CONFLICTS,
+  IMAGE_NAMES,
   BACKUPS,
   CHECK_RESULTS,
   CHECK_SCHEDULE,

@@ -107,6 +107,7 @@ export class ImageCluster {
     for (const { image, node } of this.#names.plan()) await this.send(node.id, image);
     await this.#report();
     assert.deepEqual(this.#names.plan(), [], "one round is enough");
+    await this.#names.record();
     return this.#running().flatMap(
       (id) =>
         this.on(id)

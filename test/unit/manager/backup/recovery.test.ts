@@ -408,6 +408,7 @@ test("the plan names missing images, and later backups know where to look for im
   const cluster = await open(t);
   await cluster.ok("backup --cluster-state");
   await exits(0, recover(cluster, START), /lacks these images.*: app:1/);
+  assert.equal(cluster.state("").snapshotId, "5".repeat(64));
   await cluster.pass(30 * DAY_MS);
-  assert.partialDeepStrictEqual(cluster.state(""), { snapshotId: "5".repeat(64), missingImages: [{ backupId: "4" }] });
+  assert.partialDeepStrictEqual(cluster.state(""), { missingImages: [{ backupId: "4" }] });
 });
