@@ -33,7 +33,7 @@ export function backupErrorOf(state: Progress): string {
 }
 
 /** Empty if the latest backup has every image that it needs. */
-export function whyIncomplete({ missingImages }: Progress): string {
+function whyIncomplete({ missingImages }: Progress): string {
   if (missingImages.length === 0) return "";
   const names = shortList([...new Set(missingImages.map(({ name }) => name))], NAMED_MAX);
   return `the backup lacks images that services need (${names}): load or pull them on a manager, and back up again`;

@@ -7,7 +7,7 @@ import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-co
 import type { PreCommand } from "../../../../proto/gen/backup-specs.ts";
 import { BackupState } from "../../../../proto/gen/backups.ts";
 import { features } from "../../../../proto/model/features.ts";
-import { backupSubject, shortBackupId, whyIncomplete } from "../../../../proto/model/volume/backup-health.ts";
+import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import {
   KEEP_RULES,
   type KeepRule,
@@ -111,7 +111,6 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
     const size = printDecimalBytes(ended.sizeBytes);
     print(context, quiet ? id : `Backed up ${subject} (${size}) to ${ended.destinationName} as ${id}.`);
     warnAll(context, ended.warnings);
-    if (ended.missingImages.length > 0) throw new SwarmError("FailedPrecondition", whyIncomplete(ended));
     return;
   }
   throw new SwarmError("FailedPrecondition", `other backups of ${subject} keep starting: try again later`);
