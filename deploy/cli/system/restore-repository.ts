@@ -1,6 +1,7 @@
 // `tsswarm system restore --from`: lists a backup repository, or fetches the cluster's state from it.
 
 import { invalid } from "../../../proto/base/errors.ts";
+import { printUtc } from "../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { RepositoryRequest, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -40,7 +41,7 @@ export async function listRepository(context: Context, request: RepositoryReques
   const { backups, warnings } = await collectPages(pages);
   const rows = backups.map(({ clusterId, createdAtMs, id, isEmpty, node, sizeBytes, volume }) => [
     id.slice(0, 8),
-    utc(createdAtMs),
+    printUtc(createdAtMs),
     volume === "" ? "(cluster state)" : volume,
     isEmpty ? "empty" : printDecimalBytes(sizeBytes),
     node,
@@ -61,14 +62,10 @@ export async function fetchBackup(
   const backup = parts[0]?.backup;
   if (backup === undefined) throw invalid("the daemon sent no backup");
   const { clusterId, createdAtMs, id } = backup;
-  print(context, `Backup ${id.slice(0, 8)} holds the state of cluster ${clusterId} at ${utc(createdAtMs)}.`);
+  print(context, `Backup ${id.slice(0, 8)} holds the state of cluster ${clusterId} at ${printUtc(createdAtMs)}.`);
   // A member of a cluster rejects the restore, and must not be left with another cluster's image names.
   const { nodeId } = await local.info({ nodeIdOnly: true }, { signal: context.signal });
   const missingImages = nodeId === "" ? await loadBackupImages(context, { ...request, backupRef: id }) : [];
   const chunks = parts.map(({ chunk }) => chunk);
   return { backup: uploads(chunks, header), missingImages };
-}
-
-export function utc(atMs: number): string {
-  return new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
 }

@@ -3,6 +3,7 @@
 
 import type { Command } from "commander";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
 import type { RepositoryRequest } from "../../../../proto/gen/local.ts";
 import type { Recovery } from "../../../../proto/gen/recovery.ts";
@@ -16,7 +17,7 @@ import { withRetries } from "../../stack/retry.ts";
 import { unlockKeyText } from "../../swarm/autolock.ts";
 import { addLocationFlags } from "../../volume/backups/location.ts";
 import { loadBackupImages } from "../restore-images.ts";
-import { type SourceOptions, readSource, utc } from "../restore-repository.ts";
+import { type SourceOptions, readSource } from "../restore-repository.ts";
 import { followRecovery } from "./follow.ts";
 import { printNextSteps, printPlan } from "./print.ts";
 
@@ -115,7 +116,7 @@ async function resume(
     );
   await withRetries(context, () => control.resumeRecovery({ skip: options.skip ?? [] }, { signal }));
   const { backupId, rehearsal, startedAtMs } = recovery;
-  print(context, `Continuing the ${rehearsal ? "rehearsal" : "recovery"} that started at ${utc(startedAtMs)}.`);
+  print(context, `Continuing the ${rehearsal ? "rehearsal" : "recovery"} that started at ${printUtc(startedAtMs)}.`);
   return source === undefined ? [] : loadBackupImages(context, { ...source, backupRef: backupId });
 }
 

@@ -1,5 +1,6 @@
 // Prints what a recovery will do, and what it leaves to the operator.
 
+import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { RecoverResponse } from "../../../../proto/gen/local.ts";
 import { type RecoveredVolume, RecoveredVolume_State as State, Recovery } from "../../../../proto/gen/recovery.ts";
@@ -9,14 +10,16 @@ import { type Context, print, warn } from "../../context.ts";
 import { table } from "../../format/table.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
 import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
-import { utc } from "../restore-repository.ts";
 
 export function printPlan(
   context: Context,
   { clusterId, recovery = Recovery.create(), warnings }: RecoverResponse,
 ): void {
   const { backupAtMs, backupId, lostNodes, rehearsal, volumes } = recovery;
-  print(context, `Backup ${shortBackupId(backupId)} holds the state of cluster ${clusterId} at ${utc(backupAtMs)}.`);
+  print(
+    context,
+    `Backup ${shortBackupId(backupId)} holds the state of cluster ${clusterId} at ${printUtc(backupAtMs)}.`,
+  );
   const removed = rehearsal ? "left out of the rehearsal" : "removed";
   print(context, `\nThese nodes will be ${removed}. A new node with the same host name gets the labels.`);
   const nodes = lostNodes.map(({ hostname, spec }) => [
@@ -30,7 +33,7 @@ export function printPlan(
   const rows = volumes.flatMap((volume) => {
     if (volume.backup === undefined || volume.state !== State.PENDING) return [];
     const { createdAtMs, destination, id, sizeBytes } = volume.backup;
-    return [[volumeTitle(volume), shortBackupId(id), utc(createdAtMs), printDecimalBytes(sizeBytes), destination]];
+    return [[volumeTitle(volume), shortBackupId(id), printUtc(createdAtMs), printDecimalBytes(sizeBytes), destination]];
   });
   if (rows.length > 0) {
     print(context, "\nThese volumes will be restored, each as soon as a node fits.");
