@@ -201,6 +201,8 @@ export class ReconcileLoop {
       const now = clock.now();
       const { changed, next } = await store.update((tx) => {
         const before = { ms: clock.monotonicMs(), failures: runner.failures };
+        // Passes cache nodes, and this run commits after the changes in flight or not at all.
+        runner.observe(store.inFlightEvents().filter(({ kind }) => kind === "node"));
         const result = runner.run(tx, now);
         this.#runTimes.add(clock.monotonicMs() - before.ms);
         this.#failures += runner.failures - before.failures;

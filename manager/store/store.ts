@@ -112,6 +112,11 @@ export class Store implements ReplayTarget {
     return this.#view;
   }
 
+  /** The changes that a writer already sees, but that subscribers have yet to receive. Oldest first. */
+  inFlightEvents(): readonly StoreEvent[] {
+    return this.#flights.flatMap(({ events }) => events);
+  }
+
   /**
    * Calls the listener synchronously after each commit, in order. It must be fast and must not throw. Returns a
    * function that unsubscribes.

@@ -15,6 +15,7 @@ import { Task } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { FakeProposer } from "../../../support/fake-proposer.ts";
 import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { specOf } from "../../../support/volume-cluster.ts";
 
 interface Lab {
   readonly store: Store;
@@ -99,6 +100,34 @@ test("changes made while a run is being committed are not missed", async () => {
     );
   });
 });
+
+for (const outcome of ["committed", "dropped"] as const)
+  test(`placement follows a label change that is in flight during the run and then ${outcome}`, async () => {
+    await leading(async ({ clock, store, proposer, settled }) => {
+      await addNode(store, "n1");
+      await addService(store, "s1");
+      await settled();
+      const spec = specOf("s2", [], { constraints: ["node.labels.fit!=no"] });
+      await store.update((tx) => tx.services.create(normalizeService(Service.create({ id: "s2", spec }))));
+      proposer.hold = true;
+      const labelling = store.update((tx) => {
+        for (const node of tx.nodes.all()) tx.nodes.update({ ...node, spec: { ...node.spec, labels: { fit: "no" } } });
+      });
+      await settled();
+      assert.equal(proposer.held, 2, "the label, and then the leader's run");
+      proposer.hold = false;
+      if (outcome === "committed") proposer.commit();
+      else proposer.fail(outcome);
+      await Promise.allSettled([labelling]);
+      await settled();
+      await clock.advance(1_000);
+      const nodeIds = store
+        .view()
+        .tasks.byService("s2")
+        .map(({ nodeId }) => nodeId);
+      assert.deepEqual(nodeIds, [outcome === "committed" ? "" : "n1"]);
+    });
+  });
 
 test("the leader wakes when a restart delay ends", async () => {
   await leading(async ({ store, clock, settled }) => {
