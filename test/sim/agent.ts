@@ -10,11 +10,12 @@ import {
   type AssignmentsMessage,
   AssignmentsMessage_Type,
 } from "../../proto/gen/dispatcher.ts";
-import { NodeDescription, type Task, TaskStatus } from "../../proto/gen/objects.ts";
+import { NodeDescription, type Task, TaskStatus, VolumeSupport } from "../../proto/gen/objects.ts";
 import { Resources } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { NodeJobs } from "./backups/node-jobs.ts";
 import type { Running } from "./machine.ts";
 
 const STEPS: readonly TaskState[] = [
@@ -51,6 +52,7 @@ export interface AgentOptions {
   readonly mayFail: () => boolean;
   /** Notified of each state change as it happens, before any manager knows of it. */
   readonly hosts: HostRecord | undefined;
+  readonly volumeJobs?: NodeJobs | undefined;
 }
 
 interface Session {
@@ -92,6 +94,13 @@ export class SimAgent {
   leave(ms: number, { hostAnswers = false }: { readonly hostAnswers?: boolean } = {}): void {
     this.#hostAnswers = hostAnswers;
     this.#awayUntilMs = this.#options.nowMs() + ms;
+    // Volume jobs continue meanwhile, and must not learn that they were cancelled.
+    if (this.#options.volumeJobs !== undefined && this.#session !== undefined) this.#session.isOver = true;
+  }
+
+  /** The jobs start again with the next session. */
+  killJobs(): void {
+    this.#options.volumeJobs?.kill();
   }
 
   comeBack(): void {
@@ -118,7 +127,8 @@ export class SimAgent {
 
   /** Called periodically. */
   tick(): void {
-    const { leader, nowMs } = this.#options;
+    const { leader, mayFail, nowMs, volumeJobs } = this.#options;
+    volumeJobs?.tick({ mayFail: mayFail() });
     if (this.isAway) return;
     const manager = leader();
     const session = this.#session;
@@ -136,14 +146,18 @@ export class SimAgent {
   }
 
   #open(manager: Running, dispatcher: Dispatcher): void {
-    const { nodeId, nowMs } = this.#options;
+    const { nodeId, nowMs, volumeJobs } = this.#options;
+    const volumeSupport = volumeJobs && VolumeSupport.create({ restic: true });
     const session: Session = {
       ...{ manager, dispatcher, abort: new AbortController(), id: "" },
       ...{ isOver: false, isReporting: false, beatMs: nowMs() },
     };
     this.#session = session;
     this.#ask(session, async () => {
-      const request = { sessionId: "", description: { ...describe(nodeId), diskNearlyFull: this.#isDiskFull } };
+      const request = {
+        sessionId: "",
+        description: { ...describe(nodeId), volumeSupport, diskNearlyFull: this.#isDiskFull },
+      };
       for await (const { sessionId } of dispatcher.handlers.session(request, this.#context(session))) {
         if (session.id !== "") continue;
         session.id = sessionId;
@@ -154,8 +168,10 @@ export class SimAgent {
 
   async #follow(session: Session): Promise<void> {
     const request = { sessionId: session.id };
-    for await (const message of session.dispatcher.handlers.assignments(request, this.#context(session)))
+    for await (const message of session.dispatcher.handlers.assignments(request, this.#context(session))) {
       this.#take(message);
+      if (session === this.#session && !session.isOver) this.#options.volumeJobs?.take(message);
+    }
   }
 
   #take({ type, changes }: AssignmentsMessage): void {
@@ -170,7 +186,7 @@ export class SimAgent {
 
   #work(session: Session): void {
     if (session.id === "" || session.isReporting) return;
-    const { nowMs } = this.#options;
+    const { nowMs, volumeJobs } = this.#options;
     const { handlers } = session.dispatcher;
     if (nowMs() - session.beatMs > BEAT_EVERY_MS) {
       session.beatMs = nowMs();
@@ -178,8 +194,12 @@ export class SimAgent {
         await handlers.heartbeat({ sessionId: session.id }, this.#context(session));
       });
     }
+    if (volumeJobs !== undefined)
+      this.#ask(session, () => volumeJobs.report(session.dispatcher, session.id, this.#context(session)));
     const steps = [...this.#assigned.values()].flatMap((task) => {
       const state = this.#next(task);
+      const starts = state === TaskState.STARTING && this.#options.hosts?.stateOf(task.id) !== state;
+      if (starts && volumeJobs?.copies.mount(task) === false) return [{ task, state: TaskState.FAILED }];
       return state === undefined ? [] : [{ task, state }];
     });
     const { hosts, nodeId } = this.#options;

@@ -63,6 +63,11 @@ export class Hosts implements HostRecord {
     for (const container of this.#on(nodeId)) container.isExempt = true;
   }
 
+  usersOf(volume: string): readonly Task[] {
+    const tasks = [...this.#running.values()].map(({ task }) => task);
+    return tasks.filter((task) => dataOf(task).some(({ name }) => name === volume));
+  }
+
   #on(nodeId: string): readonly Container[] {
     return [...this.#running.values()].filter((container) => container.nodeId === nodeId);
   }
@@ -91,7 +96,7 @@ export class Hosts implements HostRecord {
   }
 }
 
-function dataOf({ slot, spec }: Task): readonly Data[] {
+export function dataOf({ slot, spec }: Task): readonly Data[] {
   return (spec?.container?.mounts ?? []).map(({ source, volumeOptions }) => ({
     name: source.replace("{{.Task.Slot}}", String(slot)),
     isShared: "device" in volumeOptions,

@@ -13,11 +13,13 @@ import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import type { Proposer, ReplayTarget } from "../../manager/store/proposer.ts";
 import { Store } from "../../manager/store/store.ts";
 import { defined } from "../../proto/base/assert.ts";
+import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
+import type { Repositories } from "../../proto/model/volume/repository.ts";
 import { type Loss, SimDisk } from "../support/sim-disk.ts";
 import type { Checks, Watched } from "./checks.ts";
 import type { Network } from "./network.ts";
@@ -45,6 +47,7 @@ export interface MachineWorld {
   readonly onWrite: (store: Store) => void;
   /** Returns the host probe for a manager's daemon. */
   readonly probeHost: (process: SimProcess) => HostProbe;
+  readonly repositories?: ((clock: Clock) => Repositories) | undefined;
 }
 
 /** A running manager. */
@@ -324,6 +327,7 @@ export class Machine {
           strict: true,
           probe,
           probeHost,
+          repositories: this.#world.repositories?.(clock),
         });
         running.leading = leading;
         const work = leading.run();

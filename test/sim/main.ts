@@ -4,8 +4,8 @@
 // - `--twice 5` repeats every fifth run and compares the results.
 // - `--regressions` starts with the seeds that once failed.
 // - `--scale` checks how costs grow with thousands of nodes. It has its own options (scale/run.ts).
-// - `--stacks` deploys stacks, `--volumes` runs stateful services, and `--updates` interleaves updates with other
-//   operations, all under the same faults.
+// - `--stacks` deploys stacks, `--volumes` runs, backs up and restores stateful services, and `--updates` interleaves
+//   updates with other operations, all under the same faults.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";

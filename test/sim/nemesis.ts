@@ -14,6 +14,8 @@ export interface NemesisOptions {
   readonly random: Random;
   readonly trace: (line: string) => void;
   readonly after: (ms: number, action: () => void) => () => void;
+  /** If set, everything is repaired for this long after every few faults. */
+  readonly calmMs?: number | undefined;
 }
 
 const KINDS = [
@@ -61,9 +63,14 @@ export class Nemesis {
   }
 
   start(): void {
-    const { after, random } = this.#options;
+    const { after, calmMs, random } = this.#options;
     after(this.#paceMs * (0.3 + random.float() * 1.4), () => {
       if (this.#isOver) return;
+      if (calmMs !== undefined && random.float() < 0.2) {
+        this.#repair();
+        after(calmMs, () => this.start());
+        return;
+      }
       this.#do(this.#kinds[random.int(0, this.#kinds.length)] ?? "heal");
       this.start();
     });
@@ -72,6 +79,10 @@ export class Nemesis {
   /** Ends all faults and restarts every machine that is down. */
   end(): void {
     this.#isOver = true;
+    this.#repair();
+  }
+
+  #repair(): void {
     this.#heal();
     for (const machine of this.#options.machines) {
       machine.diskState.isFull = false;

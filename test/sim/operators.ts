@@ -76,7 +76,7 @@ export class Operators {
     for (let left = this.#random.int(1, 3); left > 0; left -= 1)
       await tolerating(() =>
         this.#random.float() < 0.25
-          ? this.#changeNode(store)
+          ? this.changeNode(store)
           : this.#changeService(store, this.#pick(Object.keys(SERVICES))),
       );
   }
@@ -91,20 +91,22 @@ export class Operators {
       this.#trace(`${agent.nodeId} loses its ${fault} for ${Math.round(ms)} ms`);
       if (fault === "network") this.#hosts.exempt(agent.nodeId);
       else if (fault !== "daemon") this.#hosts.powerOff(agent.nodeId);
+      if (fault !== "network") agent.killJobs();
       agent.leave(ms, { hostAnswers: fault === "daemon" });
     }
   }
 
   /** Makes every node meet the constraints again. */
   async restoreLabels(store: Store): Promise<void> {
-    for (const id of WORKERS) await this.#updateNode(store, id, { labels: {} });
+    for (const id of WORKERS) await this.updateNode(store, id, { labels: {} });
   }
 
-  async #changeNode(store: Store): Promise<void> {
+  /** `labels` are those of a node that meets the constraints. */
+  async changeNode(store: Store, labels: NodeSpec["labels"] = {}): Promise<void> {
     const id = this.#pick(WORKERS);
     const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
     const change = this.#pick<Partial<NodeSpec>>([
-      ...Array.from({ length: 5 }, () => ({ availability: ACTIVE, drainForce: false, labels: {} })),
+      ...Array.from({ length: 5 }, () => ({ availability: ACTIVE, drainForce: false, labels })),
       { availability: DRAIN, drainForce: false },
       { availability: DRAIN, drainForce: false },
       { availability: DRAIN, drainForce: true },
@@ -113,11 +115,11 @@ export class Operators {
     ]);
     this.#trace(`${id} is given ${JSON.stringify(change)}`);
     if (change.drainForce === true) this.#hosts.exempt(id);
-    await this.#updateNode(store, id, change);
+    await this.updateNode(store, id, change);
     if (change.drainForce === true) this.#hosts.exempt(id);
   }
 
-  async #updateNode(store: Store, id: string, change: Partial<NodeSpec>): Promise<void> {
+  async updateNode(store: Store, id: string, change: Partial<NodeSpec>): Promise<void> {
     await store.update((tx) => {
       const node = tx.nodes.get(id);
       if (node !== undefined) tx.nodes.update({ ...node, spec: { ...node.spec, ...change } });

@@ -5,7 +5,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 /** Wall-clock time at the start of every simulation. */
-const EPOCH_MS = 1_700_000_000_000;
+export const EPOCH_MS = 1_700_000_000_000;
 
 export interface Pace {
   /** Seconds on its clock per real second. */

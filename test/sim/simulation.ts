@@ -176,6 +176,7 @@ class Simulation {
       admin: this.#admin,
       network: this.#network,
       networkState: this.#networkState,
+      calmMs: this.#workload.calmMs,
       random: this.#fork(),
       trace: (line) => this.#trace(line),
       after: (ms, action) => this.#scheduler.after(ms, action),
@@ -290,6 +291,9 @@ class Simulation {
       return this.#scheduler.nowMs - sinceMs > QUIET_MS;
     });
     this.#checks.check(isAtRest, () => `the cluster does not come to rest within ${REST_MS} ms: ${this.#describe()}`);
+    const view = this.#admin.leader()?.store.view();
+    const problem = view && this.#workload.restProblem?.(view);
+    if (problem !== undefined) this.#checks.fail(problem);
   }
 
   #describe(): string {
@@ -381,6 +385,7 @@ class Simulation {
         for (let place = 0; place < this.#ballast; place += 1) await createBallast(store, place);
       },
       onWrite: (store: Store) => this.#onWrite(store),
+      repositories: this.#workload.repositories,
       probeHost:
         ({ clock }: SimProcess): HostProbe =>
         async (addr, { timeoutMs, signal }) => {
@@ -420,6 +425,7 @@ class Simulation {
         nodeId,
         random,
         hosts: this.#workload.hosts,
+        volumeJobs: this.#workload.volumeJobs?.get(nodeId),
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,
         leader: () => this.#admin.leader(),

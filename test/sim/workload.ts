@@ -2,8 +2,12 @@
 
 import type { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
+import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { HostRecord, SimAgent } from "./agent.ts";
+import type { NodeJobs } from "./backups/node-jobs.ts";
+import { backupsWorkload } from "./backups/workload.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, Running } from "./machine.ts";
 import { Operators } from "./operators.ts";
@@ -21,9 +25,14 @@ export interface Workload {
   readonly faultsMs?: number;
   /** Which random faults are injected besides those of `disturb`. */
   readonly faults: { readonly managers: boolean; readonly agents: boolean; readonly tasks: boolean };
+  /** The pause between bursts of manager faults, for operations that take many steps. The default is none. */
+  readonly calmMs?: number;
   /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
   readonly hosts?: HostRecord;
+  /** By node ID. Without it, workers neither report volumes nor run volume jobs. */
+  readonly volumeJobs?: ReadonlyMap<string, NodeJobs>;
+  readonly repositories?: (clock: Clock) => Repositories;
   /** Adds to the cluster's initial state. */
   readonly fill?: (store: Store) => Promise<void>;
   readonly disturb?: (agents: readonly SimAgent[]) => void;
@@ -34,6 +43,8 @@ export interface Workload {
   readonly isOver?: (view: ReadTx | undefined) => boolean;
   /** Called after the faults to remove anything that would keep the cluster from settling. */
   readonly repair: (store: Store) => Promise<void>;
+  /** Returns what is wrong with the settled cluster, or undefined. */
+  readonly restProblem?: (view: ReadTx) => string | undefined;
   /** How often each situation that the checks cover has occurred. */
   readonly situations?: () => Readonly<Record<string, number>>;
 }
@@ -62,7 +73,7 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
     case "stacks":
       return stacksWorkload(deps);
     case "volumes":
-      return volumesWorkload(deps);
+      return deps.seed % 3 === 1 ? backupsWorkload(deps) : volumesWorkload(deps);
     case "updates":
       return updatesWorkload(deps);
   }

@@ -1,0 +1,110 @@
+// What operators do in a run with backups. Everything goes through the leader's API.
+
+import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
+import { LOCAL } from "../../support/network-control.ts";
+import { WORKERS } from "../initial-objects.ts";
+import { DESTINATION, LOST_VOLUME, SERVICES, scheduleOf } from "./initial-state.ts";
+import type { BackupWorld } from "./node-copies.ts";
+
+const VOLUMES = ["data", "slot-2", "slot-1"];
+/** From then on the last volume keeps its data, so that retention runs beside its earlier series. */
+const STEADY_FROM_MS = 90_000;
+
+interface Leader {
+  readonly control: ClusterControl;
+  readonly view: ReadTx;
+}
+
+export class BackupCommands {
+  readonly #world: BackupWorld;
+  readonly #random: Random;
+
+  constructor(world: BackupWorld) {
+    this.#world = world;
+    this.#random = world.fork();
+  }
+
+  /** Runs one random command. Throws a SwarmError if it fails. */
+  async run(leader: Leader): Promise<void> {
+    const { control } = leader;
+    const { scheduler, situations, trace } = this.#world;
+    const changing = scheduler.nowMs < STEADY_FROM_MS ? VOLUMES : VOLUMES.slice(0, -1);
+    const what = this.#pick([
+      "backup",
+      "schedule",
+      "restore",
+      "restore",
+      "restore",
+      "cancel",
+      "forget",
+      "scale",
+    ] as const);
+    const volume = this.#pick(what === "backup" ? [...VOLUMES, LOST_VOLUME] : changing);
+    switch (what) {
+      case "backup":
+        trace(`back up ${volume}`);
+        await control.startBackup({ volume, destination: DESTINATION, nodeRef: "" }, LOCAL);
+        return;
+      case "schedule": {
+        const cron = this.#pick(["", "", "* * * * *", "*/2 * * * *"]);
+        trace(`schedule ${volume} at "${cron}"`);
+        await control.setBackupSchedule(scheduleOf({ volume, cron }), LOCAL);
+        return;
+      }
+      case "forget":
+        await control.forgetVolume({ name: volume, nodeRef: "", dryRun: false }, LOCAL);
+        trace(`${volume} is forgotten`);
+        situations["forgotten volumes"] += 1;
+        return;
+      case "restore":
+        return this.#restore(control, volume);
+      case "cancel":
+        return this.#cancel(leader);
+      case "scale":
+        return this.#scale(leader);
+    }
+  }
+
+  async #restore(control: ClusterControl, volume: string): Promise<void> {
+    const request = {
+      ...{ volume, destination: DESTINATION, target: "" },
+      backupRef: this.#pick(["", ...this.#world.repository.list(volume).map(({ id }) => id)]),
+      nodeRef: this.#random.float() < 0.3 ? this.#pick(WORKERS) : "",
+      overwrite: this.#random.float() < 0.8,
+      stop: this.#random.float() < 0.5,
+    };
+    this.#world.trace(`restore ${JSON.stringify(request)}`);
+    await control.restoreVolume(request, LOCAL);
+  }
+
+  async #cancel({ control, view }: Leader): Promise<void> {
+    const { checks, situations, trace } = this.#world;
+    const active = view.volumeRestores
+      .all()
+      .filter(({ phase, volume }) => phase < Phase.COMPLETE && volume !== LOST_VOLUME);
+    if (active.length === 0) return;
+    const { volume } = this.#pick(active);
+    trace(`cancel the restore of ${volume}`);
+    checks.reportedFailed((await control.cancelVolumeRestore({ ref: volume }, LOCAL)).id);
+    situations["cancelled restores"] += 1;
+  }
+
+  /** The label is written with the scale, so it is right even if the command's outcome is unknown. */
+  async #scale({ control, view }: Leader): Promise<void> {
+    const { name, replicas: most } = this.#pick(SERVICES);
+    const { id, meta, spec: before } = defined(view.services.byName(name)[0], name);
+    const replicas = this.#pick([most, most, most - 1]);
+    const labels = { ...before.labels, scale: String(replicas) };
+    const spec = { ...before, labels, mode: { $case: "replicated", value: { replicas } } } as const;
+    this.#world.trace(`scale ${name} to ${replicas}`);
+    await control.updateService({ id, version: meta.version, spec }, LOCAL);
+  }
+
+  #pick<T>(from: readonly T[]): T {
+    return from[this.#random.int(0, from.length)] as T;
+  }
+}

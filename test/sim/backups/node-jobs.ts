@@ -1,0 +1,94 @@
+// Runs and reports a simulated worker's volume jobs. As on a real node, they continue without a session, and run again
+// after a restart.
+
+import { type AssignedJob, AssignedJobs } from "../../../agent/volume/jobs/assigned.ts";
+import type { Dispatcher } from "../../../manager/dispatcher/dispatcher.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
+import { VolumeJobStatus, VolumeJobStatus_State as State } from "../../../proto/gen/volume-jobs.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+import { LOST_VOLUME } from "./initial-state.ts";
+import { type BackupWorld, NodeCopies } from "./node-copies.ts";
+
+export class NodeJobs {
+  readonly copies: NodeCopies;
+  readonly #assigned = new AssignedJobs(new ManualClock());
+  readonly #statuses = new Map<AssignedJob, VolumeJobStatus>();
+  /** The last request of each kind. A failed one ends the session, so the next one differs. */
+  readonly #sent = new Map<string, string>();
+  readonly #random: Random;
+  readonly #trace: (line: string) => void;
+
+  constructor(nodeId: string, world: BackupWorld) {
+    this.copies = new NodeCopies(nodeId, world);
+    this.#random = world.fork();
+    this.#trace = (line) => world.trace(`${nodeId} ${line}`);
+  }
+
+  take(message: AssignmentsMessage): void {
+    for (const assigned of this.#assigned.take(message) ?? []) {
+      this.#statuses.set(assigned, VolumeJobStatus.create({ state: State.RUNNING, doneBytes: 1 }));
+      assigned.abort.signal.addEventListener("abort", () => this.#statuses.delete(assigned));
+    }
+    const { staged } = this.copies;
+    for (const id of staged) if (!this.#assigned.stagedIds().includes(id)) staged.delete(id);
+  }
+
+  kill(): void {
+    this.#assigned.clear(new SwarmError("Unavailable", "the daemon was killed"));
+  }
+
+  tick({ mayFail }: { readonly mayFail: boolean }): void {
+    for (const [assigned, status] of this.#statuses) {
+      const { volume, work } = assigned.job;
+      if (status.state !== State.RUNNING || work?.$case === "reserve") continue;
+      if (mayFail && this.#random.float() > 0.1) continue;
+      // A failed recovery would wait for the operator.
+      const next = { ...status, ...this.#run(assigned, mayFail && volume !== LOST_VOLUME ? 0.1 : 0) };
+      this.#trace(`ends its ${work?.$case} job on ${volume}: ${next.error || "ok"} ${next.snapshotId.slice(0, 8)}`);
+      this.#statuses.set(assigned, next);
+    }
+  }
+
+  /** Reports the volumes, the jobs or nothing, because a real node's reports can be late and overtake each other. */
+  async report({ handlers }: Dispatcher, sessionId: string, context: CallContext): Promise<void> {
+    if (this.#random.float() < 0.6) return;
+    if (this.#random.float() < 0.5) {
+      const request = { sessionId, volumes: this.copies.reports(), complete: { after: "", through: "" } };
+      if (this.#isNew("volumes", request)) await handlers.reportVolumes(request, context);
+    } else {
+      const request = {
+        sessionId,
+        reports: [...this.#statuses].map(([{ job }, status]) => ({ jobId: job.id, status })),
+      };
+      if (this.#isNew("jobs", request)) await handlers.reportVolumeJobs(request, context);
+    }
+  }
+
+  /** A job can fail before or after it has taken effect. */
+  #run({ job, latest }: AssignedJob, failureRate: number): Partial<VolumeJobStatus> {
+    const { work } = job;
+    // Finding out whether a copy was installed writes nothing.
+    const writes = work?.$case !== "activate" || this.copies.staged.has(work.value.stagedId);
+    const failSometimes = (): void => {
+      if (writes && this.#random.float() < failureRate) throw preconditionError("input/output error");
+    };
+    try {
+      failSometimes();
+      const snapshotId = this.copies.run(job, latest.repository?.series ?? "") ?? "";
+      failSometimes();
+      return { state: State.SUCCEEDED, snapshotId };
+    } catch (error) {
+      if (!(error instanceof SwarmError)) throw error;
+      return { state: State.FAILED, error: error.message };
+    }
+  }
+
+  #isNew(kind: "jobs" | "volumes", request: object): boolean {
+    const before = this.#sent.get(kind);
+    this.#sent.set(kind, JSON.stringify(request));
+    return this.#sent.get(kind) !== before;
+  }
+}
