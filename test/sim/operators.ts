@@ -127,7 +127,7 @@ export class Operators {
   }
 
   async #changeService(store: Store, name: string): Promise<void> {
-    const deps: ServiceDeps = { store, random: this.#random, members: () => [] };
+    const deps: ServiceDeps = { store, random: this.#random };
     const [mount, options] = defined(SERVICES[name], name);
     const found = store
       .view()

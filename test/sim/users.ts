@@ -131,7 +131,7 @@ export class Users {
   }
 
   #deps(store: Store): ServiceDeps {
-    return { store, random: this.#random, members: () => [] };
+    return { store, random: this.#random };
   }
 
   async #change(

@@ -44,7 +44,7 @@ export async function createInitialState(store: Store, world: BackupWorld): Prom
       backups: { schedules: [scheduleOf({ volume: source, cron: "* * * * *" })] },
     });
     const task = { ...spec.task, restart: { ...spec.task.restart, delayMs: 1_000, maxDelayMs: 4_000 } };
-    await createService({ store, random: world.fork(), members: () => [] }, { spec: { ...spec, task } }, LOCAL);
+    await createService({ store, random: world.fork() }, { spec: { ...spec, task } }, LOCAL);
   }
   await beginRecovery(store, world);
 }

@@ -144,6 +144,6 @@ export class Commands {
   }
 
   #deps(store: Store): ServiceDeps {
-    return { store, random: this.#random, members: () => [] };
+    return { store, random: this.#random };
   }
 }
