@@ -83,6 +83,6 @@ function originText(kind: "new" | "restored", { hostname, nodeId }: NormalizedVo
   return [kind, Math.floor(atMs).toString(36), nodeId.slice(0, 4) + shortHash(hostname)].join("-");
 }
 
-function beganAtMs(origin: string): UnixMs {
+export function beganAtMs(origin: string): UnixMs {
   return Number.parseInt(origin.split("-")[1] ?? "0", 36);
 }

@@ -12,6 +12,7 @@ import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, hostOf, isHome } from "../copies.ts";
+import { returnedAfterRestore } from "../recovery/survivors.ts";
 import { servicesOn } from "../replicas/desired.ts";
 import { homedMounts } from "../uses.ts";
 
@@ -60,7 +61,8 @@ export function withConflict(tx: ReadTx, node: NormalizedNode, copy: NormalizedV
 /** The copies that may be newer than the home. */
 export function rivalsOf(tx: ReadTx, home: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
   return conflictsOf(tx, home.name).filter(
-    (copy) => !copy.stale && (epochOf(copy) === 0 || epochOf(copy) > epochOf(home)),
+    (copy) =>
+      !copy.stale && (epochOf(copy) === 0 || epochOf(copy) > epochOf(home)) && !returnedAfterRestore(tx, copy, home),
   );
 }
 

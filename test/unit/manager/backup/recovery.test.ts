@@ -23,6 +23,7 @@ import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { recoveryOf } from "../../../../proto/model/recovery.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import type { Repositories, StoredBackup } from "../../../../proto/model/volume/repository.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
 import { BackupCluster } from "../../../support/backup-cluster.ts";
 import { clientOf } from "../../../support/network-control.ts";
 import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
@@ -380,6 +381,10 @@ test("the plan warns of survivors, whose copies stay as they are and raise an al
     assert.deepEqual(cluster.disks.get("x.data"), disk);
     assert.match(JSON.stringify(volumeConflict(cluster.view, "data")), /on host-b may have changes/);
     assert.equal(cluster.first("db").nodeId, "m");
+    cluster.report(cluster.first("db"), TaskState.FAILED);
+    await cluster.pass();
+    await cluster.pass(60_000);
+    assert.equal(cluster.running("db")[0]?.nodeId, "m", "the task is restarted");
     const chosen = survivor === "replica" ? "m" : "x";
     await cluster.ok(`use data ${chosen}`);
     await cluster.pass(60_000);
