@@ -15,6 +15,7 @@ export class ImageNamer {
   readonly #options: ImageCopierOptions;
   readonly #names: NameInheritance;
   readonly #changed = new Notifier();
+  readonly #unrecorded = new Notifier();
 
   constructor(options: ImageCopierOptions) {
     this.#options = options;
@@ -38,14 +39,14 @@ export class ImageNamer {
         await this.#changed.wait(signal);
         await clock.sleep(COLLECT_MS, signal);
         const handovers = this.#names.plan();
-        const isRecorded = await this.#record();
+        this.#unrecorded.raise();
         for (const handover of handovers) {
           const error = await transferImage(this.#options, handover, signal);
           const fields = { image: handover.image.name, node: nodeName(handover.node) };
           if (error === "") logger.info("updated an image name that a manager inherited", fields);
           else logger.warn("failed to pass an image name to another manager; retrying", { ...fields, error });
         }
-        if (isRecorded && handovers.length === 0) backoff.reset();
+        if (handovers.length === 0) backoff.reset();
         else await clock.sleep(backoff.nextMs(), signal).then(() => this.#wake());
       }
     } finally {
@@ -53,18 +54,25 @@ export class ImageNamer {
     }
   }
 
-  async #record(): Promise<boolean> {
-    try {
-      await this.#names.record();
-      return true;
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      this.#options.logger.warn("failed to store the names of local images; retrying", { error: errorText(error) });
-      return false;
+  /** Runs beside `run`, whose transfers can be slow. The next leader would pass on an outdated name. */
+  async record(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    for (;;) {
+      await this.#unrecorded.wait(signal);
+      await clock.sleep(COLLECT_MS, signal);
+      try {
+        await this.#names.record();
+      } catch (error) {
+        if (!isSwarmError(error)) throw error;
+        logger.warn("failed to store the names of local images; retrying", { error: errorText(error) });
+        await clock.sleep(RETRY.firstMs, signal).then(() => this.#unrecorded.raise());
+      }
     }
   }
 
   #wake(): void {
-    if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
+    if (this.#options.sources.locations.isEmpty) return;
+    this.#changed.raise();
+    this.#unrecorded.raise();
   }
 }

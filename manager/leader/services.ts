@@ -200,6 +200,7 @@ export class LeaderServices {
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
     group.spawn((stop) => this.#imageNamer.run(stop));
+    group.spawn((stop) => this.#imageNamer.record(stop));
     const issuer = new CertificateIssuer({
       ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },
       ...outside(clock, this.#options.acmeHttp),

@@ -6,6 +6,7 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
+import { ManualClock } from "../support/manual-clock.ts";
 import { load, openStore, signal } from "./support/image-archives.ts";
 import { ImageCluster } from "./support/image-cluster.ts";
 import { dockerArchive, webOne, webTwo } from "./support/image-recipes.ts";
@@ -94,4 +95,18 @@ test("a node's own tag is neither replaced nor withdrawn, and a restart keeps th
   assert.ok(await store.find("web:3"));
   for (const name of names) await store.inherit({ ...name, isWithdrawn: true });
   assert.deepEqual(store.inventoryTags(), own);
+});
+
+test("a rebuild is stored while another name is being passed on, so that the old release does not return", async (t) => {
+  const cluster = await ImageCluster.open("m1", "m2", "m3");
+  await cluster.deploy(await cluster.build("m3", { image: "slow:1", copies: ["m1"] }));
+  await cluster.setDown("m3", true);
+  const clock = new ManualClock();
+  const report = cluster.runNamer(clock, t.signal);
+  for (let release = 0; release < 2; release += 1) {
+    const { imageDigest: digest } = await cluster.build("m1", { image: "app:1", copies: ["m2"] });
+    await report();
+    await clock.advance(1_000);
+    assert.partialDeepStrictEqual(cluster.store.view().nodes.get("m1")?.imageTags, [{ tag: "app:1", digest }]);
+  }
 });

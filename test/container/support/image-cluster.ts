@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { cpSync, createReadStream } from "node:fs";
+import { PassThrough } from "node:stream";
 import { digestHex } from "../../../agent/image/image-config.ts";
 import { receiveImage } from "../../../agent/image/peers/receive.ts";
 import type { ImageStore, Origin } from "../../../agent/index.ts";
@@ -9,8 +10,11 @@ import { ImageSources } from "../../../manager/dispatcher/images/sources.ts";
 import { type IncludedImages, withBackupImages } from "../../../manager/images/backup.ts";
 import { NameInheritance } from "../../../manager/images/inheritance.ts";
 import type { TransferDeps } from "../../../manager/images/transfer.ts";
+import { ImageNamer } from "../../../manager/leader/image-namer.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
 import { TellImagesRequest } from "../../../proto/gen/blobs.ts";
 import { NodeDescription, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type ContainerSpec, NodeRole } from "../../../proto/gen/specs.ts";
@@ -114,6 +118,20 @@ export class ImageCluster {
           .ownership(name)
           ?.tags.map(({ stacks }) => [id, ...stacks].join(" ")) ?? [],
     );
+  }
+
+  /** Runs the leader's loop, whose transfers never end, until the signal aborts. Returns what makes the nodes report. */
+  runNamer(time: ManualClock, stop: AbortSignal): () => Promise<void> {
+    const streams: TransferDeps["streams"] = { connect: () => new PassThrough({ signal: stop }) };
+    const deps = { store: this.store, sources: this.#sources, streams, clock: time };
+    const namer = new ImageNamer({ ...deps, random: systemRandom, logger: silentLogger });
+    Promise.all([namer.run(stop), namer.record(stop)]).catch((error: unknown) =>
+      assert.ok(stop.aborted, error as Error),
+    );
+    return async () => {
+      await this.#report();
+      for (const id of this.#running()) namer.noteReport(id);
+    };
   }
 
   async backUp(previous?: Backup): Promise<Backup> {
