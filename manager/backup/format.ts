@@ -11,7 +11,7 @@ const VERSION = 1;
 const CHUNK_BYTES_MAX = 262_144;
 const HEADER_BYTES_MAX = 65_536;
 /** As many as fit in the header. */
-const MISSING_IMAGES_MAX = 200;
+const MISSING_IMAGES_MAX = 190;
 const STATE_BYTES_MAX = 1_073_741_824;
 const DIGEST_BYTES = 32;
 

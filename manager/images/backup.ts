@@ -51,8 +51,15 @@ export async function withBackupImages<T>(
   const before = new Set(localImages(deps).map(({ digest }) => digest));
   for (const image of lacked) unfetched.set(image.digest, await fetchToLeader(deps, image, signal));
   const unprovided = lacked.filter(({ digest }) => unfetched.get(digest) !== "");
-  await loadLastCopies({ images: deps.exporter, open }, lastCopies(previous, unprovided), signal);
-  const images = localImages(deps);
+  const copies = lastCopies(previous, unprovided);
+  const unread = await loadLastCopies({ images: deps.exporter, open }, copies, signal);
+  const spare = rollbackTargets(deps);
+  // Nobody can bring such an image back, so an alert for it would never end.
+  const isOptional = (digest: string): boolean =>
+    spare.has(digest) &&
+    deps.sources.locations.readyNodesWith(digest, "whole").length === 0 &&
+    copies.some((each) => each.digest === digest && !unread.has(each.backupId));
+  const images = localImages(deps).map((image) => ({ ...image, isOptional: isOptional(image.digest) }));
   const unpinned = unpinnedImages(deps);
   if (images.length + unpinned.length === 0) return use({ missingImages: [], warnings: [] });
   const include = (exported: ExportedImages): Promise<T> => {
@@ -62,7 +69,10 @@ export async function withBackupImages<T>(
     );
     if (retries > 0 && missing.some(({ digest }) => !before.has(digest)))
       return withBackupImages(deps, { open, previous, use }, signal, retries - 1);
-    const missingImages = lastCopies(previous, [...missing, ...unpinned.map((name) => ({ name, digest: "" }))]);
+    const missingImages = lastCopies(previous, [
+      ...missing.filter(({ digest }) => !isOptional(digest)),
+      ...unpinned.filter((name) => !spare.has(name)).map((name) => ({ name, digest: "" })),
+    ]);
     const kept = [...new Set(missingImages.flatMap(({ backupId }) => shortBackupId(backupId) || []))];
     const warnings = [...warningsOf(deps, { images, exported, unfetched })];
     if (unpinned.length > 0)
@@ -97,6 +107,15 @@ function localImages(deps: TransferDeps): readonly BackupImage[] {
       tags: (names.get(digest) ?? []).map(({ stacks, tag }) => ({ tag, stacks })),
     }))
     .sort((a, b) => a.name.localeCompare(b.name));
+}
+
+/** The digests, or else the tags, of the images that only a rollback needs. */
+function rollbackTargets({ store }: TransferDeps): ReadonlySet<string | undefined> {
+  const needs = Map.groupBy(
+    imageNeeds(store.view()),
+    ({ container }) => imageDigestOf(container) ?? tagOfImage(container.image),
+  );
+  return new Set(needs.keys().filter((key) => needs.get(key)?.every(({ forRollback }) => forRollback)));
 }
 
 /** A leader that has only run an image lacks its other platforms. */

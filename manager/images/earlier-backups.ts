@@ -22,20 +22,24 @@ export function lastCopies(
   }));
 }
 
-/** Loads what it can, without tags. */
+/** Loads what it can, without tags. Returns the backups that could not be read, and so may still provide an image. */
 export async function loadLastCopies(
   { images, open }: { readonly images: Pick<ImageExporter, "restore">; readonly open: OpenBackup },
   missing: readonly MissingImage[],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ReadonlySet<string>> {
+  const unread = new Set<string>();
   for (const [id, wanted] of Map.groupBy(missing, ({ backupId }) => backupId))
     try {
       const source = id === "" ? undefined : await open(id);
       const only = wanted.map(({ digest }) => digest);
-      if (source !== undefined) await Array.fromAsync(images.restore({ ...source, only }, signal));
+      if (source === undefined) continue;
+      const failed = (await Array.fromAsync(images.restore({ ...source, only }, signal))).filter(({ error }) => error);
+      if (failed.length > source.missingImages.filter(({ digest }) => only.includes(digest)).length) unread.add(id);
     } catch (error) {
       signal.throwIfAborted();
-      // The caller reports the images that are still missing.
       if (!isSwarmError(error)) throw error;
+      unread.add(id);
     }
+  return unread;
 }

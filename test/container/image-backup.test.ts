@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { digestHex } from "../../agent/image/image-config.ts";
 import { recoveryHandlers } from "../../deploy/daemon/grpc/recovery-handlers.ts";
 import { encryptBackup } from "../../manager/backup/encryption.ts";
-import { encodeBackup } from "../../manager/backup/format.ts";
+import { decodeBackup, encodeBackup } from "../../manager/backup/format.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { RepositoryRequest } from "../../proto/gen/local.ts";
@@ -155,4 +156,29 @@ test("an image that is deployed while the backup runs is included", async (t) =>
   const deployFirst: typeof leader.export = (...args) => cluster.deploy(late).then(() => leader.export(...args));
   t.mock.method(leader, "export", deployFirst, { times: 1 });
   assert.deepEqual(await restore((await openStore()).store, await cluster.backUp()), ["", ""]);
+});
+
+test("a rollback target that no node or backup has only gets a warning", async () => {
+  const cluster = await ImageCluster.open("m1", "w1");
+  const old = await cluster.build("m1", { image: "app:1" });
+  const app = await cluster.build("m1", { image: "app:2" });
+  await cluster.deploy(app, old);
+  await cluster.deploy(app, { image: (await cluster.build("w1", { image: "edge:1" })).image });
+  const first = await cluster.backUp();
+  await cluster.on("m1").remove(old.imageDigest, { force: true }, signal);
+  const unread = await cluster.backUp({ ...first, read: () => first.read(app.imageDigest) });
+  assert.partialDeepStrictEqual(unread.missingImages, [{ name: "app:1", backupId: first.dir }]);
+  const lacking = { ...unread, missingImages: unread.missingImages.map((each) => ({ ...each, backupId: "" })) };
+  for (const previous of [undefined, await cluster.backUp(), lacking]) {
+    const backup = await cluster.backUp(previous);
+    assert.deepEqual(backup.missingImages, []);
+    assert.match(backup.warnings.join(), /app:1@\S+ is NOT in the backup: no running node.*edge:1/);
+    assert.deepEqual(await restore((await openStore()).store, backup), [""]);
+  }
+});
+
+test("a backup can be read however much is missing from it", async () => {
+  const image = { digest: `sha512:${"a".repeat(128)}`, name: "n".repeat(100), backupId: "b".repeat(64) };
+  const header = { clusterId: "c1", index: 1, createdAtMs: 1, missingImages: Array.from({ length: 500 }, () => image) };
+  assert.deepEqual((await decodeBackup(Readable.from(encodeBackup(header, [])))).missingImages?.[0], image);
 });

@@ -45,7 +45,7 @@ export async function exportImages<T>(
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;
         failures.set(image.digest, errorText(error));
-        entries.push({ ...image, manifests: [], content: [] });
+        if (image.isOptional !== true) entries.push({ ...image, manifests: [], content: [] });
       }
     }
     const bytes = Buffer.from(JSON.stringify(entries));

@@ -5,6 +5,8 @@ import type { LoadedBackupImage } from "../../gen/local.ts";
 import type { OwnedTag } from "../users/images.ts";
 
 export interface BackupImage {
+  /** A backup without it is still complete. */
+  readonly isOptional?: boolean;
   /** "web:1@sha256:..." */
   readonly name: string;
   readonly digest: string;
