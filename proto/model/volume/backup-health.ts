@@ -29,7 +29,7 @@ export function backupHealthOf(state: Progress, now: UnixMs): BackupHealth {
 
 /** Why the latest backup failed or is incomplete, or why old ones were not removed after it. Empty if all is well. */
 export function backupErrorOf(state: Progress): string {
-  return state.error || whyIncomplete(state) || state.cleanupError;
+  return state.error || state.cleanupError || whyIncomplete(state);
 }
 
 /** Empty if the latest backup has every image that it needs. */
