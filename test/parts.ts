@@ -61,10 +61,13 @@ function oneByOne(timeoutMs: number): readonly string[] {
 
 const isManagerTest = (file: string): boolean => /^test\/(unit\/manager|raft)\//.test(file);
 
+/** For tests that start many programs from the sources. Labs go without, because their daemons must run as installed. */
+const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
+
 /** One process per core. The halves take about equally long and load mostly different modules. */
 const UNIT_HALVES: readonly Variant[] = [
   { suffix: "-manager", env: {}, has: isManagerTest },
-  { suffix: "-other", env: {}, has: (file) => !isManagerTest(file) },
+  { suffix: "-other", env: CACHED_CHILDREN, has: (file) => !isManagerTest(file) },
 ];
 
 /** Files in `from-VERSION` upgrade from that release, those in `before-VERSION` from earlier ones, and others from all. */
@@ -185,6 +188,7 @@ export const PARTS: readonly Part[] = [
     kind: "files",
     name: "container",
     patterns: ["test/container/**/*.test.ts"],
+    variants: () => [{ suffix: "", env: CACHED_CHILDREN, has: () => true }],
     flags: oneByOne(300_000),
     quick: {
       only: {

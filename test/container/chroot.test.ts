@@ -2,11 +2,11 @@
 // the container's root, and volumes must get the image's content.
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, describe, test } from "node:test";
+import { runProgram } from "../cluster/support/program.ts";
 
 const root = mkdtempSync(join(tmpdir(), "chroot-"));
 after(() => rmdirSync(root));
@@ -24,16 +24,13 @@ const ROOTS = {
 
 const FILES = ["shim-exec.test.ts", "volumes.test.ts"].map((name) => join(import.meta.dirname, name));
 
-for (const [kind, make] of Object.entries(ROOTS)) {
-  test(`exec and volumes work when the daemon's root is ${kind}`, () => {
-    const script = `mount --make-rprivate /\n${make}\nexec chroot "$@"`;
-    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-    const run = spawnSync(
-      "unshare",
-      ["--mount", "sh", "-c", script, "sh", root, process.execPath, "--test", ...FILES],
-      { encoding: "utf8", env, timeout: 300_000 },
-    );
-    assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
-    assert.match(run.stdout, /^(# |ℹ )pass [1-9]/m);
-  });
-}
+describe("in a chroot", { concurrency: true }, () => {
+  for (const [kind, make] of Object.entries(ROOTS))
+    test(`exec and volumes work when the daemon's root is ${kind}`, async () => {
+      const script = `mount --make-rprivate /\n${make}\nunset NODE_TEST_CONTEXT\nexec chroot "$@"`;
+      const words = ["unshare", "--mount", "sh", "-c", script, "sh", root, process.execPath, "--test", ...FILES];
+      const run = await runProgram(words, { timeoutMs: 300_000 });
+      assert.equal(run.code, 0, `${run.stdout}${run.stderr}`);
+      assert.match(run.stdout, /^(# |ℹ )pass [1-9]/m);
+    });
+});
