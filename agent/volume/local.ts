@@ -12,7 +12,7 @@ import { VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
-import { VolumeContent } from "./content.ts";
+import { VolumeContent, exists } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
 import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
@@ -370,6 +370,9 @@ export class LocalVolumes {
   async #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
     const { driver, labels, name, options } = request;
     checkVolumeDriver(driver);
+    // The directory may have vanished since the last rescan.
+    const known = this.#catalog.get(name);
+    if (known !== undefined && !(await exists(known.path))) await this.#catalog.reread(name);
     const existing = this.#catalog.get(name);
     if (existing !== undefined) {
       checkSameDriver(existing.record, driver);

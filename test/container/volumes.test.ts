@@ -352,3 +352,14 @@ test("a removed volume whose data directory cannot be moved does not keep the da
   await volumes.remove("data", bound());
   assert.deepEqual((await open("stuck")).removals(), [{ name: "data" }]);
 });
+
+test("a volume whose directory has just vanished is created again, unless the task requires its data", async () => {
+  const volumes = await open("vanished");
+  const lose = (): void => rmSync(join(bed.base, "vanished/db"), { recursive: true });
+  await hold(volumes, "a", use("db"));
+  lose();
+  assert.deepEqual(readdirSync(await hold(volumes, "b", use("db"))), []);
+  lose();
+  const request = { containerId: "c", task: "c.1 (id)", uses: [use("db")], required: ["db"] };
+  await assert.rejects(volumes.hold(request, bound()), /is missing from this node/);
+});
