@@ -8,6 +8,7 @@ import { normalizeFile, normalizeService } from "../../../proto/model/objects.ts
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { converge } from "../service/progress/progress.ts";
+import { count } from "../format/count.ts";
 
 export interface SetOptions {
   readonly detach?: boolean;
@@ -23,7 +24,7 @@ export async function setFile(context: Context, request: SetFileRequest, options
   const { file, serviceIds, unchanged, warnings } = await (await context.control()).setFile(request, { signal });
   const { current, id, spec } = normalizeFile(file);
   const { length } = serviceIds;
-  const updates = length === 0 ? "" : `; updating ${length} service${length === 1 ? "" : "s"}`;
+  const updates = length === 0 ? "" : `; updating ${count(length, "service")}`;
   print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
   for (const warning of warnings) warn(context, `WARNING: ${warning}`);
   if (length === 0) return;

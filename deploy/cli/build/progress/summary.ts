@@ -4,6 +4,7 @@ import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { Step } from "./steps.ts";
+import { count } from "../../format/count.ts";
 
 const LINES_AROUND = 2;
 
@@ -19,7 +20,7 @@ export function failedStepLines({ state, vertex, lastLines }: Step): readonly st
 
 export function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
   if (warnings.length === 0) return [];
-  const title = ` ${warnings.length} warning${warnings.length === 1 ? "" : "s"} found:`;
+  const title = ` ${count(warnings.length, "warning")} found:`;
   const location = ([range]: VertexWarning["ranges"]): string =>
     range?.start === undefined ? "" : ` (line ${range.start.line})`;
   return [title, ...warnings.map(({ text, ranges }) => ` - ${sanitizeLine(text)}${location(ranges)}`)];
