@@ -19,14 +19,16 @@ export async function recordTags(
   const { sources, store } = deps;
   const nodes = store.view().nodes.all();
   const managers = nodes.filter(({ role }) => role === NodeRole.MANAGER);
+  // Without a second manager, no other leader can follow.
+  const recorded = nodes.filter((each) => managers.length > 1 || each.imageTags.length > 0);
+  if (recorded.length === 0) return;
   const used = new Set([...imageNeeds(store.view())].map(({ container }) => tagOfImage(container.image)));
   const held = managers
     .filter(({ status }) => status.state === NodeStatus_State.READY)
     .flatMap(({ id }) => sources.locations.tagsOn(id).map((tag) => ({ ...tag, nodeId: id })));
   const holders = Map.groupBy(held, keyOf);
   const isComplete = haveAllReported(deps);
-  // Without a second manager, no other leader can follow.
-  for (const { id, imageTags } of nodes.filter((each) => managers.length > 1 || each.imageTags.length > 0)) {
+  for (const { id, imageTags } of recorded) {
     const stored = new Set(imageTags.map(keyOf));
     const isInUse = (each: InventoryTag): boolean =>
       used.has(each.tag) ||
