@@ -9,6 +9,7 @@ import {
   AssignmentChange_Action,
   type AssignmentsMessage,
   AssignmentsMessage_Type,
+  type SessionMessage,
 } from "../../proto/gen/dispatcher.ts";
 import { NodeDescription, type Task, TaskStatus, VolumeSupport } from "../../proto/gen/objects.ts";
 import { Resources } from "../../proto/gen/specs.ts";
@@ -40,6 +41,25 @@ export interface HostRecord {
   keepOnly(nodeId: string, isAssigned: (taskId: string) => boolean): void;
 }
 
+/** A worker's session with the leader. */
+export interface Connection {
+  readonly manager: Running;
+  readonly handlers: Dispatcher["handlers"];
+  readonly sessionId: string;
+  readonly context: CallContext;
+}
+
+/** A model of one more part of a worker. A SwarmError from `follow` or `report` ends the session. */
+export interface AgentHooks {
+  readonly describe?: () => Partial<NodeDescription>;
+  readonly session?: (message: SessionMessage) => void;
+  readonly take?: (message: AssignmentsMessage) => void;
+  /** Called once per session, to read a stream. */
+  readonly follow?: (connection: Connection) => Promise<void>;
+  /** Called a few times per second during a session. */
+  readonly report?: (connection: Connection) => Promise<void>;
+}
+
 export interface AgentOptions {
   readonly nodeId: string;
   readonly clusterId: string;
@@ -52,6 +72,7 @@ export interface AgentOptions {
   readonly mayFail: () => boolean;
   /** Notified of each state change as it happens, before any manager knows of it. */
   readonly hosts: HostRecord | undefined;
+  readonly hooks?: readonly AgentHooks[];
   readonly volumeJobs?: NodeJobs | undefined;
 }
 
@@ -146,7 +167,7 @@ export class SimAgent {
   }
 
   #open(manager: Running, dispatcher: Dispatcher): void {
-    const { nodeId, nowMs, volumeJobs } = this.#options;
+    const { hooks = [], nodeId, nowMs, volumeJobs } = this.#options;
     const volumeSupport = volumeJobs && VolumeSupport.create({ restic: true });
     const session: Session = {
       ...{ manager, dispatcher, abort: new AbortController(), id: "" },
@@ -158,9 +179,12 @@ export class SimAgent {
         sessionId: "",
         description: { ...describe(nodeId), volumeSupport, diskNearlyFull: this.#isDiskFull },
       };
-      for await (const { sessionId } of dispatcher.handlers.session(request, this.#context(session))) {
+      for (const hook of hooks) Object.assign(request.description, hook.describe?.());
+      for await (const message of dispatcher.handlers.session(request, this.#context(session))) {
+        for (const hook of hooks) hook.session?.(message);
         if (session.id !== "") continue;
-        session.id = sessionId;
+        session.id = message.sessionId;
+        this.#call(session, "follow");
         this.#ask(session, () => this.#follow(session));
       }
     });
@@ -170,7 +194,9 @@ export class SimAgent {
     const request = { sessionId: session.id };
     for await (const message of session.dispatcher.handlers.assignments(request, this.#context(session))) {
       this.#take(message);
-      if (session === this.#session && !session.isOver) this.#options.volumeJobs?.take(message);
+      if (session !== this.#session || session.isOver) continue;
+      this.#options.volumeJobs?.take(message);
+      for (const hook of this.#options.hooks ?? []) hook.take?.(message);
     }
   }
 
@@ -196,6 +222,7 @@ export class SimAgent {
     }
     if (volumeJobs !== undefined)
       this.#ask(session, () => volumeJobs.report(session.dispatcher, session.id, this.#context(session)));
+    this.#call(session, "report");
     const steps = [...this.#assigned.values()].flatMap((task) => {
       const state = this.#next(task);
       const starts = state === TaskState.STARTING && this.#options.hosts?.stateOf(task.id) !== state;
@@ -239,6 +266,13 @@ export class SimAgent {
     if (state === TaskState.PREPARING && kind === "stuck") return undefined;
     if (state === TaskState.STARTING && kind === "unhealthy") return undefined;
     return STEPS[STEPS.indexOf(state) + 1];
+  }
+
+  #call(session: Session, name: "follow" | "report"): void {
+    const { dispatcher, id: sessionId, manager } = session;
+    const connection = { manager, handlers: dispatcher.handlers, sessionId, context: this.#context(session) };
+    for (const hook of this.#options.hooks ?? [])
+      if (hook[name] !== undefined) this.#ask(session, async () => hook[name]?.(connection));
   }
 
   /** Calls the manager. A rejection ends the session. */

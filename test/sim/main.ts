@@ -5,7 +5,7 @@
 // - `--regressions` starts with the seeds that once failed.
 // - `--scale` checks how costs grow with thousands of nodes. It has its own options (scale/run.ts).
 // - `--stacks` deploys stacks, `--volumes` runs, backs up and restores stateful services, and `--updates` interleaves
-//   updates with other operations, all under the same faults.
+//   updates with other operations, all under the same faults. `--mixed` runs all features together.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -131,6 +131,7 @@ async function main(): Promise<boolean> {
       regressions: { type: "boolean", default: false },
       stacks: { type: "boolean", default: false },
       volumes: { type: "boolean", default: false },
+      mixed: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
     },
   });

@@ -115,6 +115,8 @@ class Simulation {
       users: new Users(this.#fork()),
       scheduler: this.#scheduler,
       machines: this.#machines,
+      admin: () => this.#admin,
+      isFaulty: () => this.#isFaulty,
       elections: () => this.#checks.elections,
       fork: () => this.#fork(),
       trace,
@@ -270,7 +272,7 @@ class Simulation {
           (error: unknown) => {
             repair.refusals += 1;
             if (!(error instanceof SwarmError) || repair.refusals > REFUSALS_MAX) this.#checks.fail(errorText(error));
-            attempt.isOver = true;
+            this.#scheduler.after(1_000, () => (attempt.isOver = true));
           },
         );
       });
@@ -425,6 +427,7 @@ class Simulation {
         nodeId,
         random,
         hosts: this.#workload.hosts,
+        hooks: this.#workload.agentHooks?.(nodeId) ?? [],
         volumeJobs: this.#workload.volumeJobs?.get(nodeId),
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,

@@ -5,11 +5,13 @@ import type { ReadTx } from "../../manager/store/tx.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
-import type { HostRecord, SimAgent } from "./agent.ts";
+import type { Admin } from "./admin.ts";
+import type { AgentHooks, HostRecord, SimAgent } from "./agent.ts";
 import type { NodeJobs } from "./backups/node-jobs.ts";
 import { backupsWorkload } from "./backups/workload.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, Running } from "./machine.ts";
+import { mixedWorkload } from "./mixed/workload.ts";
 import { Operators } from "./operators.ts";
 import type { Users } from "./users.ts";
 import { Releases } from "./releases.ts";
@@ -17,7 +19,7 @@ import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
 
 /** The workloads other than the default. Each is a flag of `npm run sim`. */
-export const WORKLOADS = ["stacks", "volumes", "updates"] as const;
+export const WORKLOADS = ["stacks", "volumes", "updates", "mixed"] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 export interface Workload {
@@ -32,6 +34,7 @@ export interface Workload {
   readonly hosts?: HostRecord;
   /** By node ID. Without it, workers neither report volumes nor run volume jobs. */
   readonly volumeJobs?: ReadonlyMap<string, NodeJobs>;
+  readonly agentHooks?: (nodeId: string) => readonly AgentHooks[];
   readonly repositories?: (clock: Clock) => Repositories;
   /** Adds to the cluster's initial state. */
   readonly fill?: (store: Store) => Promise<void>;
@@ -55,6 +58,9 @@ export interface WorkloadDeps {
   readonly users: Users;
   readonly scheduler: Scheduler;
   readonly machines: readonly Machine[];
+  readonly admin: () => Admin;
+  /** False once the faults have stopped. */
+  readonly isFaulty: () => boolean;
   readonly elections: () => number;
   readonly fork: () => Random;
   readonly trace: (line: string) => void;
@@ -76,6 +82,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return deps.seed % 3 === 1 ? backupsWorkload(deps) : volumesWorkload(deps);
     case "updates":
       return updatesWorkload(deps);
+    case "mixed":
+      return mixedWorkload(deps);
   }
 }
 

@@ -1,0 +1,39 @@
+// What one feature contributes to the mixed workload, and what all features share.
+
+import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
+import type { Store } from "../../../manager/store/store.ts";
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import type { AgentHooks } from "../agent.ts";
+import type { Hosts } from "../hosts.ts";
+import type { Running } from "../machine.ts";
+import type { Workload, WorkloadDeps } from "../workload.ts";
+
+export interface World extends WorkloadDeps {
+  /** What really runs on the workers. */
+  readonly hosts: Hosts;
+}
+
+export interface Leader {
+  readonly running: Running;
+  readonly control: ClusterControl;
+  readonly store: Store;
+}
+
+/** Throws a SwarmError if it is rejected or its outcome is unknown, and never settles if the leader is killed. */
+export type Command = (leader: Leader) => Promise<unknown>;
+
+export interface Feature extends Pick<Workload, "disturb" | "fill" | "restProblem" | "situations"> {
+  /** One of them runs when it is the feature's turn. List a command twice to run it more often. */
+  readonly commands?: readonly Command[];
+  /** Adds the feature's settings to a service of the stack, before every deploy. */
+  readonly configure?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
+  /** Creates the feature's part of a worker. */
+  readonly agent?: (nodeId: string) => AgentHooks;
+  /** Checks a commit, once, on the first manager to apply it. */
+  readonly look?: (view: ReadTx) => void;
+  /** Does what an operator must do after the faults. It is repeated if it throws a SwarmError. */
+  readonly repair?: Command;
+  /** By name, such as "move: copying", whether an operation is in that phase. Each must meet a leader change. */
+  readonly phases?: Readonly<Record<string, (view: ReadTx) => boolean>>;
+}

@@ -1,0 +1,69 @@
+// The `--mixed` workload, which runs all features together on the same services.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Hosts } from "../hosts.ts";
+import type { Running } from "../machine.ts";
+import { Operators } from "../operators.ts";
+import { pick } from "../updates/specs.ts";
+import type { Workload, WorkloadDeps } from "../workload.ts";
+import type { Command } from "./feature.ts";
+import { createFeatures } from "./features.ts";
+import { PhaseTracker } from "./phases.ts";
+
+const FAULTS_MS = 180_000;
+/** The probability that a feature sends a command, about every two seconds. */
+const COMMAND_RATE = 0.2;
+
+export function mixedWorkload(deps: WorkloadDeps): Workload {
+  const { clusterId, fail, fork, machines, seed, trace } = deps;
+  const random = fork();
+  const world = { ...deps, hosts: new Hosts(fail) };
+  const features = createFeatures(world);
+  const phases = new PhaseTracker(world, features);
+  let version = 0;
+  const traceRejection = (error: unknown): void => {
+    if (!(error instanceof SwarmError)) throw error;
+    trace(`a command fails: ${error.message}`);
+  };
+  return {
+    faultsMs: FAULTS_MS,
+    faults: { managers: seed % 8 < 2, agents: false, tasks: true },
+    // A single manager loses as much state in a restart as three do in an election, and is cheaper to simulate.
+    managers: seed % 4 === 0 ? 3 : 1,
+    calmMs: 15_000,
+    hosts: world.hosts,
+    agentHooks: (nodeId) => features.flatMap(({ agent }) => agent?.(nodeId) ?? []),
+    fill: async (store) => {
+      await Operators.createCluster(store, clusterId);
+      for (const { fill } of features) await fill?.(store);
+    },
+    disturb: (agents) => {
+      for (const { disturb } of features) disturb?.(agents);
+    },
+    act: async (running) => {
+      const due = features.flatMap(({ commands }) =>
+        commands !== undefined && random.float() < COMMAND_RATE ? [pick(random, commands)] : [],
+      );
+      await Promise.all(due.map((command) => send(command, running).catch(traceRejection)));
+    },
+    look: (view) => {
+      if (view.version <= version) return;
+      version = view.version;
+      for (const { look } of features) look?.(view);
+      phases.look(view);
+    },
+    repair: async (store) => {
+      const running = defined(machines.find((each) => each.running?.store === store)?.running, "the leader");
+      for (const { repair } of features) if (repair !== undefined) await send(repair, running);
+    },
+    restProblem: (view) => features.map(({ restProblem }) => restProblem?.(view)).find(Boolean),
+    situations: () =>
+      Object.fromEntries([...features, phases].flatMap((each) => Object.entries(each.situations?.() ?? {}))),
+  };
+}
+
+async function send(command: Command, running: Running): Promise<void> {
+  if (running.leading === undefined) throw new SwarmError("NotLeader", "the manager does not lead yet");
+  await command({ running, control: running.leading.control, store: running.store });
+}
