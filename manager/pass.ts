@@ -48,6 +48,7 @@ export function visit(
   dirty: Set<string>,
   step: (id: string) => StepResult,
 ): boolean {
+  if (dirty.size === 0) return true;
   const most = Math.max(VISITS_MIN, Math.min(VISITS_MAX, RUN_VISITS_MAX - tx.looks));
   const isAll = dirty.size <= most;
   let looks = 0;

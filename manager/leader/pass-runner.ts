@@ -70,7 +70,7 @@ export class PassRunner {
       const mark = tx.mark();
       const next = this.#runPass(pass, { tx, now });
       const events = tx.eventsSince(mark);
-      for (const later of passes.slice(position + 1)) observeAll(later, events);
+      if (events.length > 0) for (const later of passes.slice(position + 1)) observeAll(later, events);
       return next;
     });
     const next = earlier(times);

@@ -15,35 +15,37 @@ const SHARD_OF: Uint8Array = Uint8Array.from({ length: HASHES }, (_, hash) =>
 );
 
 export class ShardedMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
-  readonly #parts: readonly Map<string, T>[] = Array.from({ length: SHARDS }, () => new Map<string, T>());
+  /** Shards are created on first use, because a store has many indexes and most stay nearly empty. */
+  readonly #parts = new Array<Map<string, T> | undefined>(SHARDS);
 
   get(key: string): T | undefined {
-    return this.#partOf(key).get(key);
+    return this.#parts[shardOf(key)]?.get(key);
   }
 
   set(key: string, value: T): void {
-    this.#partOf(key).set(key, value);
+    (this.#parts[shardOf(key)] ??= new Map<string, T>()).set(key, value);
   }
 
   delete(key: string): void {
-    this.#partOf(key).delete(key);
+    this.#parts[shardOf(key)]?.delete(key);
   }
 
   /** The order is arbitrary, but deterministic for the same insertions. */
   values(): readonly T[] {
-    // This is many times faster than flatMap.
-    return ([] as T[]).concat(...this.#parts.map((part) => [...part.values()]));
+    const values: T[] = [];
+    for (const part of this.#parts) if (part !== undefined) for (const value of part.values()) values.push(value);
+    return values;
   }
 
   get size(): number {
-    return this.#parts.reduce((sum, part) => sum + part.size, 0);
+    return this.#parts.reduce((sum, part) => sum + (part?.size ?? 0), 0);
   }
+}
 
-  #partOf(key: string): Map<string, T> {
-    let hash = 0;
-    for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at += 1)
-      hash = Math.imul(hash ^ key.charCodeAt(at), 0x9e3779b1);
-    // The high bits are the best mixed.
-    return this.#parts[SHARD_OF[hash >>> 20] ?? 0] as Map<string, T>;
-  }
+function shardOf(key: string): number {
+  let hash = 0;
+  for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at += 1)
+    hash = Math.imul(hash ^ key.charCodeAt(at), 0x9e3779b1);
+  // The high bits are the best mixed.
+  return SHARD_OF[hash >>> 20] ?? 0;
 }

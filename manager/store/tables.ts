@@ -74,6 +74,8 @@ interface Rows<T> {
 class Table<K extends Kind> {
   readonly #rows: Rows<Objects[K]>;
   readonly #indexes: readonly Index<Objects[K]>[];
+  /** The rows as a list, cached until the next write. */
+  #all: readonly Objects[K][] | undefined;
   /** Live reads of the current rows. */
   readonly reads: ReadsOf<K>;
 
@@ -100,12 +102,13 @@ class Table<K extends Kind> {
   }
 
   all(): readonly Objects[K][] {
-    return [...this.#rows.values()];
+    return (this.#all ??= [...this.#rows.values()]);
   }
 
   /** Sets the row, or deletes it if `object` is undefined. Returns the previous row. */
   put(id: string, object: Objects[K] | undefined): Objects[K] | undefined {
     const before = this.#rows.get(id);
+    this.#all = undefined;
     if (object === undefined) this.#rows.delete(id);
     else this.#rows.set(id, object);
     for (const index of this.#indexes) index.replace({ before, after: object });

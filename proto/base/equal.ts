@@ -1,5 +1,7 @@
 // Deep equality of plain values, ignoring the order of object keys.
 
+type Fields = Readonly<Record<string, unknown>>;
+
 /** Supports the values in generated messages: primitives, arrays, plain objects and bytes. */
 export function equalValues(a: unknown, b: unknown): boolean {
   // Protobuf stores -0 as 0, so they must be equal. NaN must equal itself.
@@ -7,12 +9,12 @@ export function equalValues(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
-  const left = definedEntries(a);
-  const right = definedEntries(b);
-  return left.length === right.length && left.every(([key, value]) => equalValues(value, Reflect.get(b, key)));
+  const left = definedKeys(a as Fields);
+  const right = definedKeys(b as Fields);
+  return left.length === right.length && left.every((key) => equalValues((a as Fields)[key], (b as Fields)[key]));
 }
 
 /** An undefined field counts as absent. */
-function definedEntries(value: object): [string, unknown][] {
-  return Object.entries(value).filter(([, inner]) => inner !== undefined);
+function definedKeys(value: Fields): readonly string[] {
+  return Object.keys(value).filter((key) => value[key] !== undefined);
 }
