@@ -1,10 +1,18 @@
 // Converts a saved state to a canonical form that is independent of write order: one string per object, sorted.
 
-import { StoreChange } from "../../proto/gen/control.ts";
-import { decodeStored } from "../../proto/model/stored-changes.ts";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { stripLevelStamp } from "../../proto/model/stored-changes.ts";
 
 export function canonicalState(saved: Uint8Array): readonly string[] {
-  return decodeStored(saved)
-    .changes.map((change) => Buffer.from(StoreChange.encode(change).finish()).toString("latin1"))
-    .sort();
+  const bytes = stripLevelStamp(saved);
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  const reader = new BinaryReader(bytes);
+  const objects: string[] = [];
+  // Each top-level field is one object.
+  while (reader.pos < reader.len) {
+    const start = reader.pos;
+    reader.skip(reader.tag()[1]);
+    objects.push(text.slice(start, reader.pos));
+  }
+  return objects.sort();
 }

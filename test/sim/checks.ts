@@ -13,6 +13,7 @@ import {
 } from "raft-ts";
 import { Store } from "../../manager/store/store.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
+import { encoded } from "../support/encoded.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { EventRecord } from "./event-record.ts";
 
@@ -62,6 +63,7 @@ export class Checks {
   #lastWrite = 0;
   /** All change sets, applied as they are first seen. */
   readonly #oracle: Store = new Store({ now: () => 0 });
+  #oracleState: readonly string[] | undefined;
   /** Digests of the snapshots taken, by the index of their last change set. */
   readonly #cut = new Map<number, number>();
   /** The latest storage of every member, including dead ones. */
@@ -86,7 +88,7 @@ export class Checks {
 
   /** The committed state that every manager must have. */
   oracleState(): readonly string[] {
-    return canonicalState(Buffer.concat([...this.#oracle.save()]));
+    return (this.#oracleState ??= canonicalState(Buffer.concat([...this.#oracle.save()])));
   }
 
   /** Records the group's initial state. Called once. */
@@ -94,6 +96,7 @@ export class Checks {
     if (this.#lastWrite > 0) return;
     this.#oracle.restore(bytes, index);
     this.#lastWrite = index;
+    this.#oracleState = undefined;
     this.#writes.set(index, 0);
     this.#cut.set(index, crc32(canonicalState(bytes).join()));
     this.#applied[index] = { term, crc: 0 };
@@ -145,7 +148,8 @@ export class Checks {
 
   /** Called when a manager applies a change set, whichever manager proposed it. */
   wrote(name: string, { changes, index }: { readonly changes: StoreChanges; readonly index: number }): void {
-    const crc = crc32(StoreChanges.encode(changes).finish());
+    const bytes = encoded(StoreChanges, changes);
+    const crc = crc32(bytes);
     const known = this.#writes.get(index);
     if (known !== undefined) {
       this.check(known === crc, () => `${name} applies another change set at ${index} than others did`);
@@ -158,8 +162,9 @@ export class Checks {
     if (this.violation !== undefined) return;
     this.#writes.set(index, crc);
     this.#lastWrite = index;
+    this.#oracleState = undefined;
     this.events.add(changes, index, (term) => this.#leaderNames.get(term) ?? "nobody");
-    this.#oracle.apply(StoreChanges.decode(StoreChanges.encode(changes).finish()), index);
+    this.#oracle.apply(StoreChanges.decode(bytes), index);
   }
 
   /** Checks that no entry between two indexes was skipped. */
@@ -171,13 +176,13 @@ export class Checks {
 
   /** Called when a manager takes a snapshot of its state at the index. */
   cutSnapshot(name: string, { bytes, index }: { readonly bytes: Uint8Array; readonly index: number }): void {
-    const state = canonicalState(bytes);
+    const state = canonicalState(bytes).join();
     if (index === this.#lastWrite)
       this.check(
-        state.join() === this.oracleState().join(),
+        state === this.oracleState().join(),
         () => `${name} cuts a snapshot at ${index} that is not the state there`,
       );
-    const digest = crc32(state.join());
+    const digest = crc32(state);
     const known = this.#cut.get(index);
     this.check(
       known === undefined || known === digest,

@@ -14,6 +14,7 @@ import type { IndexRange } from "../../proto/gen/history-segments.ts";
 import { RaftMessage } from "../../proto/gen/raft.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { errorText, SwarmError } from "../../proto/base/errors.ts";
+import { encoded } from "../support/encoded.ts";
 import type { SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -249,6 +250,6 @@ async function* untilDeath<T>(chunks: AsyncIterable<T>, process: SimProcess): As
 /** Encodes and decodes a message, as gRPC would. */
 function overTheWire(message: Message): Message {
   const wire = defined(messageToWire(message), "a message for peers");
-  const arrived = messageFromWire(RaftMessage.decode(RaftMessage.encode(wire).finish()));
+  const arrived = messageFromWire(RaftMessage.decode(encoded(RaftMessage, wire)));
   return defined(arrived, "a message that makes sense").message;
 }

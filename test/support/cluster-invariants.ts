@@ -2,15 +2,36 @@
 
 import assert from "node:assert/strict";
 import { slotKey } from "../../manager/store/slot-name.ts";
-import { offsetOf, spanOf } from "../../manager/addresses/span.ts";
+import { type Span, offsetOf, spanOf } from "../../manager/addresses/span.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
-import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
+import { type IpamConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 
+/** The inputs with which each subject last passed. Stored objects and their lists never change in place. */
+const passed = new WeakMap<object, readonly unknown[]>();
+
+/** `inputs` must include everything that `check` reads, apart from `subject`. */
+function ifChanged(subject: object, inputs: readonly unknown[], check: () => void): void {
+  const before = passed.get(subject);
+  if (before?.length === inputs.length && inputs.every((input, at) => input === before[at])) return;
+  check();
+  passed.set(subject, inputs);
+}
+
 export function checkClusterInvariants(view: ReadTx): void {
-  const tasks = view.tasks.all();
+  const [tasks, nodes, services] = [view.tasks.all(), view.nodes.all(), view.services.all()];
+  ifChanged(view, [tasks, nodes, services, view.networks.all()], () => {
+    checkSlots(tasks);
+    for (const node of nodes)
+      ifChanged(node, [services, ...view.tasks.byNode(node.id)], () => checkNode(view, node.id));
+    checkAddresses(view);
+    ifChanged(services, [], () => checkPublished(view));
+  });
+}
+
+function checkSlots(tasks: readonly NormalizedTask[]): void {
   const outgoing = new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map((task) => task.replaces));
   const slots = new Set<string>();
   for (const task of tasks) {
@@ -23,23 +44,32 @@ export function checkClusterInvariants(view: ReadTx): void {
     if (task.slot > 0)
       assert.equal(task.nodeId === "", neverAssigned(task), `task ${task.id} has a node exactly from ASSIGNED on`);
   }
-  for (const node of view.nodes.all()) checkNode(view, node.id);
-  checkAddresses(view);
-  checkPublished(view);
+}
+
+const subnets = new WeakMap<IpamConfig, { readonly span: Span; readonly verdicts: Map<string, boolean> }>();
+
+/** Cached, because parsing addresses would cost more than all other checks together. */
+function isAllocatable(config: IpamConfig, address: string): boolean {
+  let subnet = subnets.get(config);
+  if (subnet === undefined) subnets.set(config, (subnet = { span: spanOf(config), verdicts: new Map() }));
+  let verdict = subnet.verdicts.get(address);
+  if (verdict === undefined) subnet.verdicts.set(address, (verdict = offsetOf(subnet.span, address) !== undefined));
+  return verdict;
 }
 
 /** Addresses are unique and allocatable in their subnet, and a schedulable task has one on each of its networks. */
 function checkAddresses(view: ReadTx): void {
   const networks = view.networks.all();
   if (networks.length === 0) return;
-  const spans = new Map(networks.map(({ id, ipam }) => [id, ipam.map(spanOf)]));
+  ifChanged(networks, [], () => networks.flatMap(({ ipam }) => ipam.map(spanOf)));
+  const ipamOf = (id: string): readonly IpamConfig[] => view.networks.get(id)?.ipam ?? [];
   const ingress = networks.find(({ spec }) => spec.ingress)?.id ?? "";
   const owners = new Map<string, string>();
   const claim = (owner: string, at: { readonly networkId: string; readonly address: string }): void => {
-    const found = (spans.get(at.networkId) ?? []).filter((span) => offsetOf(span, at.address) !== undefined);
+    const found = ipamOf(at.networkId).filter((config) => isAllocatable(config, at.address));
     assert.equal(found.length, 1, `address ${at.address} of ${owner} is one of its network`);
     const key = `${at.networkId}/${at.address}`;
-    assert.ok(!owners.has(key), `address ${at.address} is given to ${owners.get(key) ?? ""} and to ${owner}`);
+    if (owners.has(key)) assert.fail(`address ${at.address} is given to ${owners.get(key) ?? ""} and to ${owner}`);
     owners.set(key, owner);
   };
   for (const { id, ingressAddresses } of view.nodes.all())
@@ -55,7 +85,7 @@ function checkAddresses(view: ReadTx): void {
     for (const { addresses, target } of task.spec.networks) {
       if (addresses.length > 0 && isStandby(task)) continue;
       const attachment = task.networks.find(({ networkId }) => networkId === target);
-      const count = spans.get(target)?.length ?? 0;
+      const count = ipamOf(target).length;
       assert.equal(attachment?.addresses.length ?? 0, count, `task ${task.id} has its addresses on network ${target}`);
     }
   }

@@ -2,6 +2,7 @@
 
 import { StoreChanges } from "../../proto/gen/control.ts";
 import type { ProposalResult, Proposer } from "../../manager/store/proposer.ts";
+import { encoded } from "./encoded.ts";
 
 interface Held {
   readonly changes: StoreChanges;
@@ -10,11 +11,17 @@ interface Held {
 }
 
 export class FakeProposer implements Proposer {
-  /** The committed changes as a real log would read them back. The first has index 1. */
-  readonly log: StoreChanges[] = [];
   /** If true, proposals wait for `commit` or `fail`. */
   hold = false;
   readonly #held: Held[] = [];
+  readonly #entries: Uint8Array[] = [];
+  readonly #decoded: StoreChanges[] = [];
+
+  /** The committed changes as a real log would read them back. The first has index 1. */
+  get log(): readonly StoreChanges[] {
+    for (const bytes of this.#entries.slice(this.#decoded.length)) this.#decoded.push(StoreChanges.decode(bytes));
+    return this.#decoded;
+  }
 
   get held(): number {
     return this.#held.length;
@@ -30,7 +37,7 @@ export class FakeProposer implements Proposer {
   /** Commits the oldest `count` proposals, by default all of them. */
   commit(count: number = this.#held.length): void {
     for (const { changes, onCommit, resolve } of this.#held.splice(0, count)) {
-      const index = this.log.push(StoreChanges.decode(StoreChanges.encode(changes).finish()));
+      const index = this.#entries.push(encoded(StoreChanges, changes));
       onCommit(index);
       resolve({ kind: "committed", index });
     }

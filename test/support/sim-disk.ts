@@ -248,10 +248,10 @@ function flipped(
   return { offset: write.offset, bytes };
 }
 
+/** Writes in place unless the file grows. */
 function overwrite(content: Buffer, write: { readonly offset: number; readonly bytes: Buffer }): Buffer {
-  const size = Math.max(content.length, write.offset + write.bytes.length);
-  const next = Buffer.alloc(size);
-  content.copy(next);
+  const end = write.offset + write.bytes.length;
+  const next = end <= content.length ? content : Buffer.concat([content], end);
   write.bytes.copy(next, write.offset);
   return next;
 }

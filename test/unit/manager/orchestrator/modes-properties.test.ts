@@ -157,10 +157,10 @@ test("eventually each node has its tasks, and each job completes as often as req
       const served = ofRun(fake, "each-job").filter(({ status }) => status.state === TaskState.COMPLETE);
       assert.deepEqual(served.map(({ nodeId }) => nodeId).sort(), nodes.map(({ id }) => id).sort());
       for (const id of ["job", "each-job"]) assert.equal(fake.wanted(id).length, 0);
-      const before = fake.proposer.log.length;
+      const before = fake.store.version;
       fake.newLeader();
       assert.equal(fake.run(), false, "a settled cluster needs nothing, also from a leader who knows nothing");
-      assert.equal(fake.proposer.log.length, before);
+      assert.equal(fake.store.version, before);
     }),
     { numRuns: 80 },
   );

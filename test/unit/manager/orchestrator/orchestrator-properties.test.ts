@@ -174,10 +174,10 @@ test("in random runs, the cluster converges to its specs and stays settled", () 
       }
       for (const task of fake.view.tasks.all())
         assert.ok(fake.view.services.get(task.serviceId), "no task is left over");
-      const before = fake.proposer.log.length;
+      const before = fake.store.version;
       fake.newLeader();
       assert.equal(fake.run(), false, "a settled cluster needs nothing, also from a leader who knows nothing");
-      assert.equal(fake.proposer.log.length, before);
+      assert.equal(fake.store.version, before);
     }),
     { numRuns: 200 },
   );
