@@ -264,6 +264,11 @@ function aptOptionsFor(suite, dir) {
   ].flatMap((option) => ["-o", option]);
 }
 
+/** Updating the package lists is slow, so it is done only if they turn out to be missing or outdated. */
+function withPackageLists(download, options = ["-q"]) {
+  return download().catch(() => run("apt-get", [...options, "update"]).then(download));
+}
+
 /** Unpacks programs for tests and benchmarks. test/support/setup-cache.ts locates them. */
 async function unpackTools(name) {
   const dir = join(STAMPS, name);
@@ -271,8 +276,7 @@ async function unpackTools(name) {
   log(`unpacking ${UNPACKED[name].join(" ")}`);
   const draft = mkdtempSync(`${dir}.`);
   const options = ["-q", ...(name in SUITES ? aptOptionsFor(SUITES[name], join(draft, "apt")) : [])];
-  await run("apt-get", [...options, "update"]);
-  await run("apt-get", [...options, "download", ...UNPACKED[name]], { cwd: draft });
+  await withPackageLists(() => run("apt-get", [...options, "download", ...UNPACKED[name]], { cwd: draft }), options);
   const debs = readdirSync(draft).filter((file) => file.endsWith(".deb"));
   for (const deb of debs) await run("dpkg-deb", ["-x", deb, "root"], { cwd: draft });
   renameSync(join(draft, "root"), dir);
@@ -293,8 +297,7 @@ async function unpackHaproxy() {
     });
   };
   try {
-    // The package lists may be missing or outdated.
-    await download().catch(() => run("apt-get", ["-q", "update"]).then(download));
+    await withPackageLists(download);
     for (const deb of readdirSync(draft)) await run("dpkg-deb", ["-x", deb, "root"], { cwd: draft });
     const triplet = `${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
     const loader = process.arch === "x64" ? "/lib64/ld-linux-x86-64.so.2" : "/lib/ld-linux-aarch64.so.1";

@@ -5,7 +5,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { lockFile } from "../../native/file-lock.ts";
 import { type Ran, type RunOptions, runProgram } from "../cluster/support/program.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
 
@@ -23,20 +25,32 @@ export interface Release {
 export async function buildRelease(commit: string): Promise<Release> {
   const id = await resolveCommit(commit);
   const folder = join(CACHE, id);
-  if (!existsSync(folder)) {
-    // Node refuses to run TypeScript under node_modules, and the bundler of 0.2.0 imports some.
-    const outside = await mkdtemp(join(tmpdir(), "tsswarm-release-"));
-    const draft = `${folder}.${process.pid}.tmp`;
-    try {
-      await build(id, outside);
-      await mkdir(CACHE, { recursive: true });
-      await runIn(ROOT, ["mv", outside, draft]);
-      await rename(draft, folder);
-    } finally {
-      for (const path of [outside, draft]) await rm(path, { recursive: true, force: true });
-    }
+  await mkdir(CACHE, { recursive: true });
+  // Test files run side by side, and one builds for all.
+  const lock = await eventually(
+    () => [lockFile(`${folder}.lock`)].find((taken) => "release" in taken),
+    () => `another test builds ${commit}`,
+    { boundMs: 3 * STEP_MS_MAX, stepMs: 250 },
+  );
+  try {
+    if (!existsSync(folder)) await buildInto(folder, id);
+  } finally {
+    lock.release();
   }
   return { commit, binDir: join(folder, "deploy/bin") };
+}
+
+async function buildInto(folder: string, id: string): Promise<void> {
+  // Node refuses to run TypeScript under node_modules, and the bundler of 0.2.0 imports some.
+  const outside = await mkdtemp(join(tmpdir(), "tsswarm-release-"));
+  const draft = `${folder}.${process.pid}.tmp`;
+  try {
+    await build(id, outside);
+    await runIn(ROOT, ["mv", outside, draft]);
+    await rename(draft, folder);
+  } finally {
+    for (const path of [outside, draft]) await rm(path, { recursive: true, force: true });
+  }
 }
 
 /** Returns the abbreviated ID. Throws if this checkout does not have the commit. */
