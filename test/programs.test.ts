@@ -5,8 +5,8 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
-import { ROOT } from "./parts.ts";
 import { onThreads } from "./sim/threads.ts";
+import { ROOT } from "./support/source-tree.ts";
 import { wholeNumber } from "./support/whole-number.ts";
 
 interface Report {

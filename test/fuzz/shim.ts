@@ -5,7 +5,7 @@ import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FRAME, encodeFrame, encodeSize } from "../../native/container/frames.ts";
 import { PlanWriter } from "../../native/container/plan-records.ts";
-import { ROOT } from "../parts.ts";
+import { ROOT } from "../support/source-tree.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import type { Budget, Outcome } from "./mutate.ts";
 

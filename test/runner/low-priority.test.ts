@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 
 const RUNNER = `
-  import { spawnAtLowestPriority } from ${JSON.stringify(import.meta.resolve("./support/low-priority.ts"))};
+  import { spawnAtLowestPriority } from ${JSON.stringify(import.meta.resolve("./low-priority.ts"))};
   spawnAtLowestPriority("sh", ["-c", "nice; exec sleep 120"], { stdio: "inherit" });
 `;
 

@@ -1,0 +1,114 @@
+// The parts that a change in each directory can affect, for `npm run test:changed`. An entry for a top-level directory
+// covers only the files directly in it. changed.test.ts keeps the map complete.
+
+import { PARTS } from "../parts.ts";
+
+const ALL = PARTS.map(({ name }) => name);
+const SIM = ALL.filter((name) => name.startsWith("sim"));
+const MUTANTS = ALL.filter((name) => name.startsWith("mutants"));
+const DATA = ["volumes", "stateful", "upgrade"];
+const TRAFFIC = ["network", "http", "security"];
+const IMAGES = ["images", "build", "docker"];
+/** The parts with real daemons, apart from virtual machines. */
+const LABS = ["cluster", "faults", "dashboard", "streams", ...DATA, ...TRAFFIC, ...IMAGES];
+const AGENT = ["container", "cluster"];
+const MANAGER = [...SIM, "cluster"];
+const EVERY_TASK = [...SIM, ...LABS, "week"];
+const KERNEL = [...AGENT, "vm"];
+
+/** These run for every change. Unit tests also check the documentation. */
+export const ALWAYS: readonly string[] = ["unit", "lint", "types", "format"];
+
+export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
+  ".": ALL,
+  ".ci": [],
+  ".github/workflows": ["cluster"],
+  agent: [...KERNEL, ...LABS],
+  "agent/builder": [...AGENT, ...IMAGES, "security", "fuzz"],
+  "agent/container": [...KERNEL, ...LABS],
+  "agent/engine": [...AGENT, ...DATA, "docker", "streams"],
+  "agent/exec": [...AGENT, "dashboard", "docker", "streams"],
+  "agent/identity": [...AGENT, "docker", "faults", "security", "upgrade"],
+  "agent/image": [...AGENT, ...IMAGES, "security", "upgrade", "volumes"],
+  "agent/network": [...KERNEL, ...TRAFFIC, "docker", "stateful", "upgrade"],
+  "agent/redis": [...AGENT, "security"],
+  "agent/router": [...AGENT, "http", "security", "stateful", "upgrade"],
+  "agent/stats": [...AGENT, "dashboard", "http"],
+  "agent/task": [...AGENT, ...LABS],
+  "agent/volume": [...KERNEL, ...DATA, "security"],
+  deploy: ALL,
+  "deploy/bin": [...KERNEL, ...LABS],
+  "deploy/cli": [...AGENT, ...LABS, "week"],
+  "deploy/client": [...AGENT, ...LABS, "week"],
+  "deploy/daemon": [...KERNEL, ...LABS],
+  "deploy/dashboard": ["cluster", "dashboard", "http", "volumes"],
+  "deploy/docker": LABS,
+  "deploy/lab": LABS,
+  "deploy/packaging": [...KERNEL, "dashboard", "docker", "http"],
+  docs: [],
+  "docs/examples": ["cluster", "stateful"],
+  "docs/guide": [],
+  "docs/images": [],
+  "docs/internals": [],
+  "docs/reference": [],
+  manager: EVERY_TASK,
+  "manager/addresses": [...MANAGER, ...TRAFFIC],
+  "manager/alerts": [...MANAGER, "http", "security", "volumes"],
+  "manager/allocator": [...MANAGER, ...TRAFFIC, "docker", "upgrade"],
+  "manager/autolock": [...MANAGER, ...DATA, "docker", "security"],
+  "manager/autoscale": [...MANAGER, "http", "stateful"],
+  "manager/backup": [...MANAGER, ...DATA, "http", "security"],
+  "manager/ca": [...MANAGER, "docker", "security", "stateful", "upgrade"],
+  "manager/certificates": [...MANAGER, "http", "stateful"],
+  "manager/control": EVERY_TASK,
+  "manager/dispatcher": EVERY_TASK,
+  "manager/events": [...MANAGER, "dashboard", "week"],
+  "manager/history": [...MANAGER, "dashboard", "upgrade", "week"],
+  "manager/images": [...MANAGER, ...IMAGES, "volumes"],
+  "manager/leader": EVERY_TASK,
+  "manager/membership": [...MANAGER, "faults", "network", "security", "upgrade"],
+  "manager/metrics": [...MANAGER, "http", "volumes"],
+  "manager/orchestrator": EVERY_TASK,
+  "manager/placement": [...MANAGER, ...DATA, "dashboard"],
+  "manager/raft": [...MANAGER, ...MUTANTS, "faults", "upgrade"],
+  "manager/replication": [...MANAGER, ...MUTANTS, "faults", "fuzz", "security", "upgrade"],
+  "manager/routing": [...MANAGER, "http", "stateful", "upgrade"],
+  "manager/rpc": [...SIM, ...LABS],
+  "manager/scheduler": EVERY_TASK,
+  "manager/secrets": [...MANAGER, "docker", "security", "upgrade"],
+  "manager/stacks": [...MANAGER, ...DATA, "dashboard", "faults", "http"],
+  "manager/store": [...EVERY_TASK, ...MUTANTS],
+  "manager/users": [...MANAGER, "dashboard", "docker", "http", "security", "stateful"],
+  "manager/volumes": [...MANAGER, ...DATA],
+  native: [...KERNEL, ...LABS, "fuzz"],
+  "native/cgroup": [...KERNEL, "security", "volumes"],
+  "native/confine": [...KERNEL, ...DATA],
+  "native/container": [...KERNEL, ...LABS],
+  "native/files": [...AGENT, ...IMAGES, "volumes"],
+  "native/init": KERNEL,
+  "native/network": [...KERNEL, ...TRAFFIC, "upgrade"],
+  "native/seccomp": [...KERNEL, "security"],
+  "native/shim": [...KERNEL, ...LABS, "fuzz"],
+  "native/supervisor": [...KERNEL, "http", "security"],
+  "native/tar": [...AGENT, ...IMAGES, "fuzz"],
+  "native/testroot": [...AGENT, ...LABS],
+  "native/volume": [...KERNEL, ...DATA],
+  "native/wireguard": [...KERNEL, "security", "stateful"],
+  proto: ALL,
+  "proto/base": ALL,
+  "proto/buildkit": ["cluster", "build", "proto"],
+  "proto/fields": EVERY_TASK,
+  "proto/model": [...EVERY_TASK, "container", "fuzz"],
+  "proto/parse": [...EVERY_TASK, "container", "fuzz"],
+  "proto/rpc": [...SIM, ...AGENT, ...LABS],
+  // A directory named after a part affects that part. Imports between tests are found without this map.
+  test: [],
+  "test/bench": ["cluster"],
+  "test/conformance": [],
+  "test/data": [...AGENT, "build"],
+  "test/parity": [],
+  "test/raft": ["mutants"],
+  "test/releases": ["proto", "container", "upgrade"],
+  "test/runner": [],
+  "test/support": [],
+};

@@ -1,0 +1,29 @@
+// The parts that run more than once: for each earlier release, and for each HAProxy.
+
+import { HAPROXY_VARIABLE } from "../../deploy/config-file.ts";
+import { levelOfVersion } from "../../proto/model/levels.ts";
+import { BUNDLED_HAPROXY } from "../http/support/programs.ts";
+import { RELEASES, UPGRADE_FROM, releasesNamed } from "../releases/releases.ts";
+import { cachePath } from "../support/setup-cache.ts";
+import type { Variant } from "./part.ts";
+
+/** Files in `from-VERSION` upgrade from that release, those in `before-VERSION` from earlier ones, and others from all. */
+export function upgradeVariants(): readonly Variant[] {
+  return releasesNamed().map(({ level, version }) => ({
+    suffix: `-from-${version}`,
+    env: { [UPGRADE_FROM]: version },
+    isCore: version === RELEASES.at(-1)?.version,
+    has: (file) => {
+      const [, relation, named = ""] = /\/(from|before)-([\d.]+)\//.exec(file) ?? [];
+      return relation === undefined || (relation === "from" ? named === version : level < levelOfVersion(named));
+    },
+  }));
+}
+
+/** Every file runs with the HAProxy of the host's Debian release, and again with the one that the packages bundle. */
+export function haproxyVariants(): readonly Variant[] {
+  return [
+    { suffix: "", env: {}, isCore: false, has: () => true },
+    { suffix: "-bundled", env: { [HAPROXY_VARIABLE]: cachePath(BUNDLED_HAPROXY) }, isCore: true, has: () => true },
+  ];
+}
