@@ -61,7 +61,11 @@ export const PARTS: readonly Part[] = [
   simulation("sim-stacks", "--stacks --seeds 8"),
   simulation("sim-volumes", "--volumes --seeds 40 --twice 20"),
   simulation("sim-updates", "--updates --seeds 24"),
-  { name: "week", patterns: ["test/sim/week/*.test.ts"], lane: "background", core: {} },
+  {
+    name: "week",
+    patterns: ["test/sim/week/*.test.ts"],
+    core: { "week/history-query.test.ts": "a week of a small cluster" },
+  },
   suite("upgrade", {
     setup: "test",
     variants: upgradeVariants,

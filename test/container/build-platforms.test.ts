@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { BuildError } from "../../agent/index.ts";
+import { BuildError } from "../../agent/builder/error.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ImageStore, clusterNeeds } from "../../agent/index.ts";
+import { clusterNeeds } from "../../agent/image/cleanup/cluster-needs.ts";
+import type { ImageStore } from "../../agent/image/store/image-store.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";

@@ -15,7 +15,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "placement/rebalance.test.ts": "many random rebalance plans",
   "membership/roles.test.ts": "simulates long leader changes",
   "autolock/rewrap.test.ts": "simulates a crash at every disk call",
-  "history/history-query.test.ts": "queries a week of history",
+  "runner/changed.test.ts": "reads every test several times",
   "history/files.test.ts": "crashes and fills the disk under the history",
   "backup/backup-encryption.test.ts": "derives keys with scrypt, which is slow by design",
   "backup/from-repository.test.ts": "derives keys with scrypt",

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { DefaultBridge } from "../../../agent/index.ts";
+import { DefaultBridge } from "../../../agent/network/bridge/default-bridge.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import type { Strict } from "../../../proto/model/strict.ts";

@@ -39,7 +39,7 @@ async function main(): Promise<void> {
   syncBuiltinESMExports();
 
   const { parseImageReference } = await import("../../../proto/model/image/reference.ts");
-  const { ImageStore } = await import("../../../agent/index.ts");
+  const { ImageStore } = await import("../../../agent/image/store/image-store.ts");
   const { systemClock: clock } = await import("../../../proto/base/clock.ts");
   const { silentLogger: logger } = await import("../../../proto/base/log.ts");
   const { systemRandom: random } = await import("../../../proto/base/random.ts");

@@ -2,7 +2,7 @@
 // can kill itself in the middle of a step to simulate a crash.
 
 import { type NetworkJob, NetworkWorker } from "../../../native/index.ts";
-import { Mesh } from "../../../agent/index.ts";
+import { Mesh } from "../../../agent/network/mesh/mesh.ts";
 import type { NetworkTable, TableChanges } from "../../../agent/network/component.ts";
 import { HostForwarding } from "../../../agent/network/host/forwarding.ts";
 import { systemClock } from "../../../proto/base/clock.ts";

@@ -3,7 +3,10 @@
 
 import { dirname } from "node:path";
 import { NetworkWorker } from "../../../native/index.ts";
-import { DirectNetworks, Macvlans, Overlay, VirtualAddresses } from "../../../agent/index.ts";
+import { Macvlans } from "../../../agent/network/device/macvlan.ts";
+import { DirectNetworks } from "../../../agent/network/direct/direct.ts";
+import { Overlay } from "../../../agent/network/overlay/overlay.ts";
+import { VirtualAddresses } from "../../../agent/network/vip/vip.ts";
 import type { NetworkComponent, NetworkTable, TableChanges } from "../../../agent/network/component.ts";
 import { HostForwarding } from "../../../agent/network/host/forwarding.ts";
 import { WireguardTunnel } from "../../../agent/network/tunnel/tunnel.ts";
