@@ -1,4 +1,4 @@
-// Runs one round of a move's copy jobs. All rounds fill the same staged copies, whose ID is the move's.
+// Runs one round of a move's copy jobs. All rounds fill the same staged copies.
 
 import { printDuration } from "../../../proto/base/units.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
@@ -22,6 +22,12 @@ const FINAL_MAX_MS = 900_000;
 const RETRY_DELAYS_MS = [1_000, 4_000, 10_000];
 /** Failures that another attempt would only repeat. */
 const LASTING = /\bspace\b|\bin use\b/i;
+
+/** A staged copy holds one volume. The first has the move's ID, as leaders of 0.3.0 expect. */
+export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: string): string {
+  const index = volumes.indexOf(volume);
+  return index === 0 ? id : `${id}-${index}`;
+}
 
 /** Returns the move with a new job for each volume. Its phase says whether they are final. */
 export function withNewRound(tx: WriteTx, move: NormalizedVolumeMove, newId: NewId): NormalizedVolumeMove {
@@ -61,7 +67,11 @@ export function spentJobsOf(tx: ReadTx, move: NormalizedVolumeMove): readonly No
   return tx.volumeJobs.byOwner(move.id).filter(({ id, nodeId, volume }) => {
     if (!isBeforeCommit(move)) {
       const copy = tx.volumes.get(copyId({ name: volume, nodeId }));
-      return copy?.activation?.stagedId !== move.id || !awaitsActivation(copy) || tx.nodes.get(nodeId) === undefined;
+      return (
+        copy?.activation?.stagedId !== stagedIdFor(move, volume) ||
+        !awaitsActivation(copy) ||
+        tx.nodes.get(nodeId) === undefined
+      );
     }
     const current = tx.volumeJobs.get(move.jobIds[move.volumes.indexOf(volume)] ?? "");
     if (current?.nodeId !== nodeId) return true;
@@ -77,7 +87,7 @@ function startJob(
   const volume = move.volumes[index] ?? "";
   const copy = tx.volumes.get(copyId({ name: volume, nodeId: move.sourceNodeId }));
   const value = {
-    stagedId: move.id,
+    stagedId: stagedIdFor(move, volume),
     epoch: move.epochs[index] ?? 0,
     final: move.phase === VolumeMove_Phase.FINISHING,
     sized: copy !== undefined && engineOf(copy) === "btrfs",

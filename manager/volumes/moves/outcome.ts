@@ -11,6 +11,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
 import { activateCopy } from "../epochs/activate.ts";
 import { canUndo, isIntact, undoActivation } from "../epochs/undo.ts";
+import { stagedIdFor } from "./copy-jobs.ts";
 
 const ERROR_LENGTH_MAX = 2_000;
 
@@ -26,7 +27,8 @@ export function commitMove(
 ): NormalizedVolumeMove {
   for (const name of move.volumes) {
     const old = copyOn(tx, source, name);
-    activateCopy(tx, copyOn(tx, target, name), { services: old.homeOf, replaces: [old], stagedId: move.id, now });
+    const stagedId = stagedIdFor(move, name);
+    activateCopy(tx, copyOn(tx, target, name), { services: old.homeOf, replaces: [old], stagedId, now });
   }
   return { ...inPhase(move, VolumeMove_Phase.STARTING, now), committed: true };
 }
@@ -67,7 +69,7 @@ function undoableCopies(
   const pairs = move.volumes.flatMap((name) => {
     const copy = tx.volumes.get(copyId({ name, nodeId: move.targetNodeId }));
     const previous = tx.volumes.get(copyId({ name, nodeId: move.sourceNodeId }));
-    return copy?.activation?.stagedId === move.id && previous !== undefined && isIntact(tx, previous)
+    return copy?.activation?.stagedId.startsWith(move.id) === true && previous !== undefined && isIntact(tx, previous)
       ? { copy, previous }
       : [];
   });

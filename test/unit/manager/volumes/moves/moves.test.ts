@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stagedIdOf } from "../../../../../proto/model/volume/jobs.ts";
 import { startMove } from "../../../../../manager/control/volumes/move.ts";
 import { why } from "../../../../../manager/control/why/why.ts";
 import { serviceProgressOf } from "../../../../../manager/stacks/service-progress.ts";
@@ -287,4 +288,17 @@ test("a service that is removed and deployed again during a move finds its data"
       cluster.settle();
       assert.deepEqual([cluster.moveOf(id).error, cluster.first("db2").nodeId], ["", "b"]);
     }
+});
+
+test("volumes that move together do not share a staged copy, which is one directory on the node", () => {
+  const cluster = new MoveCluster();
+  const { nodeId } = cluster.start("db", [local("data"), local("logs")]);
+  const id = cluster.move("data", nodeId === "a" ? "b" : "a");
+  for (const phase of [COPYING, FINISHING, STARTING]) {
+    cluster.reach(id, phase);
+    const sharing = Map.groupBy(cluster.view.volumeJobs.all(), stagedIdOf).values();
+    const volumes = [...sharing].map((jobs) => [...new Set(jobs.map(({ volume }) => volume))].join());
+    assert.deepEqual(volumes.sort(), ["data", "logs"]);
+  }
+  cluster.reach(id, COMPLETE);
 });
