@@ -63,14 +63,16 @@ export class PassRunner {
   }
 
   run(tx: WriteTx, now: UnixMs): RunResult {
-    const { passes } = this.#options;
+    const { logger, passes } = this.#options;
     for (const pass of passes) this.#retry(pass, { tx, now });
     this.#feedResync(tx);
     const times = passes.map((pass, position) => {
       const mark = tx.mark();
       const next = this.#runPass(pass, { tx, now });
       const events = tx.eventsSince(mark);
-      if (events.length > 0) for (const later of passes.slice(position + 1)) observeAll(later, events);
+      if (events.length === 0) return next;
+      logger.debug("a pass made changes", { pass: pass.name, changes: events.length });
+      for (const later of passes.slice(position + 1)) observeAll(later, events);
       return next;
     });
     const next = earlier(times);

@@ -68,6 +68,7 @@ export interface AgentOptions {
   readonly leader: () => Running | undefined;
   /** The probability that a task does not advance when it could. */
   readonly slowness: number;
+  readonly preparesAtOnce?: boolean | undefined;
   /** Whether tasks may currently fail at random. */
   readonly mayFail: () => boolean;
   /** Notified of each state change as it happens, before any manager knows of it. */
@@ -148,8 +149,8 @@ export class SimAgent {
 
   /** Called periodically. */
   tick(): void {
-    const { leader, mayFail, nowMs, volumeJobs } = this.#options;
-    volumeJobs?.tick({ mayFail: mayFail() });
+    const { leader, nowMs, volumeJobs } = this.#options;
+    volumeJobs?.tick({ isAway: this.isAway });
     if (this.isAway) return;
     const manager = leader();
     const session = this.#session;
@@ -168,7 +169,7 @@ export class SimAgent {
 
   #open(manager: Running, dispatcher: Dispatcher): void {
     const { hooks = [], nodeId, nowMs, volumeJobs } = this.#options;
-    const volumeSupport = volumeJobs && VolumeSupport.create({ restic: true });
+    const volumeSupport = volumeJobs && VolumeSupport.create({ btrfs: true, restic: true, rsync: true });
     const session: Session = {
       ...{ manager, dispatcher, abort: new AbortController(), id: "" },
       ...{ isOver: false, isReporting: false, beatMs: nowMs() },
@@ -261,6 +262,7 @@ export class SimAgent {
       if (kind === "job") return random.float() < 0.3 ? TaskState.COMPLETE : undefined;
       return kind === "crash" && random.float() < 0.3 ? TaskState.FAILED : undefined;
     }
+    if (state < TaskState.READY && kind === "good" && this.#options.preparesAtOnce === true) return TaskState.READY;
     if (state === TaskState.READY && desiredState === TaskState.READY) return undefined;
     if (state === TaskState.PREPARING && (kind === "bad" || this.#isDiskFull)) return TaskState.REJECTED;
     if (state === TaskState.PREPARING && kind === "stuck") return undefined;

@@ -4,8 +4,9 @@
 import { EventReader } from "../../manager/events/reader.ts";
 import type { History } from "../../manager/history/types.ts";
 import type { Store } from "../../manager/store/store.ts";
-import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
 
 /** The actions other than update. */
@@ -24,7 +25,10 @@ export class EventRecord {
     { readonly atMs: number; readonly author: string | undefined; readonly lines: string }
   >();
   readonly #removedServices = new Set<string>();
+  readonly #hidden = new Set<string>();
   readonly #taskStates = new Map<string, string>();
+  /** By ID of a volume or a job, what it was last, apart from its progress. */
+  readonly #outlines = new Map<string, string>();
   /** By index: the complete events, from the first manager that reported them. */
   readonly #told = new Map<number, string>();
   /** The term of the last leader that announced its election. */
@@ -34,23 +38,48 @@ export class EventRecord {
 
   /** Called once per entry, in order. `leaderOf` gives a term's leader as the simulator saw it. */
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
-    const lines = changes.map(({ action, object }) => {
-      const id = object?.value.id ?? "";
-      const goes = object?.$case === "service" && (object.value.pendingDelete || action === StoreChange_Action.REMOVE);
-      if (goes && !this.#removedServices.has(id)) {
-        this.#removedServices.add(id);
-        return `${id} is removed`;
-      }
-      if (object?.$case !== "task" || object.value.status === undefined) return `${action} ${id}`;
-      const [old, state] = [this.#taskStates.get(id), taskStateName(object.value.status.state)];
-      this.#taskStates.set(id, state);
-      return old === undefined || old === state ? `${action} ${id}` : `${id} from ${old} to ${state}`;
-    });
+    const lines = changes
+      .filter((change) => !this.#isSilent(change))
+      .map(({ action, object }) => {
+        const id = object?.value.id ?? "";
+        const goes =
+          object?.$case === "service" && (object.value.pendingDelete || action === StoreChange_Action.REMOVE);
+        if (goes && !this.#removedServices.has(id)) {
+          this.#removedServices.add(id);
+          return `${id} is removed`;
+        }
+        if (object?.$case !== "task" || object.value.status === undefined) return `${action} ${id}`;
+        const [old, state] = [this.#taskStates.get(id), taskStateName(object.value.status.state)];
+        this.#taskStates.set(id, state);
+        return old === undefined || old === state ? `${action} ${id}` : `${id} from ${old} to ${state}`;
+      });
     if (elected !== undefined && elected.term > this.term) {
       this.term = elected.term;
       lines.push(`${leaderOf(elected.term)} leads in ${elected.term}`);
     }
-    this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
+    if (lines.length > 0) this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
+  }
+
+  /** The credentials of services and the progress of jobs and replicas cause no events. */
+  #isSilent({ action, object }: StoreChange): boolean {
+    if (object?.$case === "registryCredential") {
+      const { deploymentId, id, serviceId } = object.value;
+      if (serviceId !== "" || deploymentId !== "") this.#hidden.add(id);
+      return this.#hidden.has(id);
+    }
+    let outline: string;
+    if (object?.$case === "volumeJob") outline = `${object.value.status?.state} ${object.value.status?.error}`;
+    else if (object?.$case === "volume") {
+      const { disk } = object.value;
+      const refreshed = disk && { ...disk, replicatedAtMs: Math.sign(disk.replicatedAtMs) };
+      outline = VolumeCopy.encode({ ...object.value, meta: undefined, disk: refreshed })
+        .finish()
+        .join();
+    } else return false;
+    const isSame = this.#outlines.get(object.value.id) === outline;
+    this.#outlines.set(object.value.id, outline);
+    const hasProgress = object.$case === "volumeJob" || (object.value.disk?.replicatedAtMs ?? 0) > 0;
+    return isSame && hasProgress && action === StoreChange_Action.UPDATE;
   }
 
   /** Returns undefined if the manager reports every event outside its declared gaps. */

@@ -15,6 +15,7 @@ interface Container {
 interface Data {
   readonly name: string;
   readonly isShared: boolean;
+  readonly options: Readonly<Record<string, string>>;
 }
 
 export class Hosts implements HostRecord {
@@ -29,8 +30,10 @@ export class Hosts implements HostRecord {
   /** By name of a local volume. */
   readonly #newest = new Map<string, string>();
   readonly #fail: (violation: string) => void;
+  readonly #observer: Pick<HostRecord, "step"> | undefined;
 
-  constructor(fail: (violation: string) => void) {
+  constructor(fail: (violation: string) => void, observer?: Pick<HostRecord, "step">) {
+    this.#observer = observer;
     this.#fail = fail;
   }
 
@@ -41,6 +44,7 @@ export class Hosts implements HostRecord {
   step(nodeId: string, task: Task, state: TaskState): void {
     if (state <= this.stateOf(task.id)) return;
     this.#states.set(task.id, state);
+    this.#observer?.step(nodeId, task, state);
     if (isTerminal(state)) this.#running.delete(task.id);
     else if (state === TaskState.STARTING) this.#start({ nodeId, task, isExempt: false });
   }
@@ -100,5 +104,6 @@ export function dataOf({ slot, spec }: Task): readonly Data[] {
   return (spec?.container?.mounts ?? []).map(({ source, volumeOptions }) => ({
     name: source.replace("{{.Task.Slot}}", String(slot)),
     isShared: "device" in volumeOptions,
+    options: volumeOptions,
   }));
 }

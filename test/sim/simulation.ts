@@ -366,14 +366,15 @@ class Simulation {
   #makeMachines(): void {
     const random = this.#fork();
     const { managers } = this.#workload;
-    const snapshotEveryMin = managers === undefined ? (this.#ballast > 0 ? 60 : 5) : 400;
+    const snapshotEveryMin =
+      managers === undefined ? (this.#ballast > 0 ? 60 : 5) : (this.#workload.snapshotEvery ?? 400);
     const count = managers ?? [1, 2, 3, 3, 3, 4, 5][random.int(0, 7)] ?? 3;
     const world = {
       scheduler: this.#scheduler,
       network: this.#network,
       checks: this.#checks,
       trace: (line: string) => this.#trace(line),
-      logger: (name: string) => this.#logger(name),
+      logger: (name: string) => this.#workload.logger?.(this.#logger(name)) ?? this.#logger(name),
       clusterId: CLUSTER,
       snapshotEvery: snapshotEveryMin + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
@@ -428,6 +429,7 @@ class Simulation {
         random,
         hosts: this.#workload.hosts,
         hooks: this.#workload.agentHooks?.(nodeId) ?? [],
+        preparesAtOnce: this.#workload.preparesAtOnce,
         volumeJobs: this.#workload.volumeJobs?.get(nodeId),
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,

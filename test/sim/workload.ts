@@ -3,6 +3,7 @@
 import type { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Admin } from "./admin.ts";
@@ -31,11 +32,17 @@ export interface Workload {
   readonly calmMs?: number;
   /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
+  /** The least number of entries between snapshots in such a group. Each restart replays them. */
+  readonly snapshotEvery?: number;
+  /** Good tasks skip the states before READY, which saves commits. */
+  readonly preparesAtOnce?: boolean;
   readonly hosts?: HostRecord;
   /** By node ID. Without it, workers neither report volumes nor run volume jobs. */
   readonly volumeJobs?: ReadonlyMap<string, NodeJobs>;
   readonly agentHooks?: (nodeId: string) => readonly AgentHooks[];
   readonly repositories?: (clock: Clock) => Repositories;
+  /** Wraps each manager's logger. */
+  readonly logger?: (logger: Logger) => Logger;
   /** Adds to the cluster's initial state. */
   readonly fill?: (store: Store) => Promise<void>;
   readonly disturb?: (agents: readonly SimAgent[]) => void;

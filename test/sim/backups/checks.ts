@@ -59,7 +59,7 @@ export class BackupChecks {
         ?.volumes.filter(isAwaited)
         .map(({ name }) => name) ?? [];
     for (const { spec } of view.services.all())
-      if (String(replicasOf(spec)) !== spec.labels["scale"])
+      if ("scale" in spec.labels && String(replicasOf(spec)) !== spec.labels["scale"])
         this.#deps.fail(`service ${spec.name} no longer has the scale that its operator set`);
   }
 
@@ -73,6 +73,11 @@ export class BackupChecks {
   installed({ dataId }: Data, { replacesData }: { readonly replacesData: boolean }): void {
     this.#installed.set(dataId, replacesData);
     this.#checkNoEffect(dataId);
+  }
+
+  /** A replica may be older than the last restore. */
+  promoted(volume: string): void {
+    this.#restored.delete(volume);
   }
 
   reportedFailed(restoreId: string): void {
@@ -123,6 +128,8 @@ export function unfinishedOperation(view: ReadTx): string | undefined {
   const restores = view.volumeRestores.all().filter(({ phase }) => phase < Phase.COMPLETE);
   const backups = view.backupStates.all().filter(({ needsCleanup, startedAtMs }) => startedAtMs !== 0 || needsCleanup);
   const recoveries = recoveryOf(view)?.volumes.filter(isAwaited) ?? [];
-  const [operation] = [...restores, ...backups, ...recoveries, ...view.volumeJobs.all()];
+  const tests = view.restoreTests.all().filter(({ running }) => running !== undefined);
+  const jobs = view.volumeJobs.all().filter(({ work }) => work?.$case !== "replicate");
+  const [operation] = [...restores, ...backups, ...recoveries, ...tests, ...jobs];
   return operation && `an operation does not end: ${JSON.stringify(operation)}`;
 }

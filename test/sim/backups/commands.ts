@@ -8,7 +8,7 @@ import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { DESTINATION, LOST_VOLUME, SERVICES, scheduleOf } from "./initial-state.ts";
-import type { BackupWorld } from "./node-copies.ts";
+import type { BackupWorld } from "./world.ts";
 
 const VOLUMES = ["data", "slot-2", "slot-1"];
 /** From then on the last volume keeps its data, so that retention runs beside its earlier series. */
@@ -61,15 +61,15 @@ export class BackupCommands {
         situations["forgotten volumes"] += 1;
         return;
       case "restore":
-        return this.#restore(control, volume);
+        return this.restore(control, volume);
       case "cancel":
-        return this.#cancel(leader);
+        return this.cancel(leader);
       case "scale":
         return this.#scale(leader);
     }
   }
 
-  async #restore(control: ClusterControl, volume: string): Promise<void> {
+  async restore(control: ClusterControl, volume: string): Promise<void> {
     const request = {
       ...{ volume, destination: DESTINATION, target: "" },
       backupRef: this.#pick(["", ...this.#world.repository.list(volume).map(({ id }) => id)]),
@@ -81,7 +81,7 @@ export class BackupCommands {
     await control.restoreVolume(request, LOCAL);
   }
 
-  async #cancel({ control, view }: Leader): Promise<void> {
+  async cancel({ control, view }: Leader): Promise<void> {
     const { checks, situations, trace } = this.#world;
     const active = view.volumeRestores
       .all()

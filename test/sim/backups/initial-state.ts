@@ -11,9 +11,8 @@ import { VolumeCopy } from "../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { local, specOf } from "../../support/volume-cluster.ts";
-import { Operators } from "../operators.ts";
 import { EPOCH_MS } from "../process.ts";
-import type { BackupWorld } from "./node-copies.ts";
+import type { BackupWorld } from "./world.ts";
 
 export const DESTINATION = "disk";
 export const LOST_VOLUME = "lost";
@@ -30,12 +29,14 @@ export function scheduleOf({ cron, volume }: Pick<BackupSchedule, "cron" | "volu
   return BackupSchedule.create({ cron, volume, destination: DESTINATION, keep: BackupRetention.create({ last: 1 }) });
 }
 
-export async function createInitialState(store: Store, world: BackupWorld): Promise<void> {
-  await Operators.createCluster(store, world.clusterId);
+export async function createDestination(store: Store): Promise<void> {
   const repository = BackupRepository.create({ url: "/backups", password: "key", series: "own" });
   const destination = BackupDestination.create({ id: DESTINATION, name: DESTINATION, passphrase: "hush", repository });
   await store.update((tx) => tx.backupDestinations.create(withMeta(destination)));
-  for (const { name, replicas, source } of SERVICES) {
+}
+
+export async function createRecovering(store: Store, world: BackupWorld, services: typeof SERVICES): Promise<void> {
+  for (const { name, replicas, source } of services) {
     const spec = specOf(name, [local(source)], {
       replicas,
       // Restores change where the data is, so checks.ts follows it instead of hosts.ts.

@@ -1,32 +1,27 @@
 // The volumes on a simulated worker's disk, and what each kind of job does to them.
 
 import assert from "node:assert/strict";
-import { diskOf, isActivated } from "../../../agent/volume/copy-rules.ts";
+import { diskOf, isActivated, isSpare, isSupersededIn } from "../../../agent/volume/copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../../../agent/volume/record.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
-import type { ActivateWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { ActivateWork, CopyWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeReport } from "../../../proto/gen/volumes.ts";
-import { type Hosts, dataOf } from "../hosts.ts";
+import { sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { dataOf } from "../hosts.ts";
 import { EPOCH_MS } from "../process.ts";
-import type { WorkloadDeps } from "../workload.ts";
-import type { BackupChecks } from "./checks.ts";
-import type { SimRepository } from "./repository.ts";
-import type { Situations } from "./situations.ts";
+import type { BackupWorld } from "./world.ts";
 
-export interface BackupWorld extends WorkloadDeps {
-  readonly checks: BackupChecks;
-  readonly hosts: Hosts;
-  readonly repository: SimRepository;
-  readonly situations: Situations;
+interface Copy extends VolumeRecord {
+  readonly dataId: string;
+  /** The ID of the task or restore that wrote last. It is marked in a copy that was taken while the task ran. */
+  readonly lastWrite: string;
 }
 
-type Copy = VolumeRecord & { readonly dataId: string };
-
 export class NodeCopies {
-  /** The IDs of the downloads that are ready to install. */
-  readonly staged: Set<string> = new Set();
+  /** By ID, the copies that are ready to install. */
+  readonly staged: Map<string, { readonly copy: Copy; readonly isInPlace?: boolean }> = new Map();
   readonly #copies = new Map<string, Copy>();
   readonly #nodeId: string;
   readonly #world: BackupWorld;
@@ -38,19 +33,25 @@ export class NodeCopies {
 
   reports(): readonly VolumeReport[] {
     return [...this.#copies.values()].map((copy) => ({
-      ...{ name: copy.name, createdAtMs: copy.createdAtMs, disk: diskOf(copy) },
+      ...{ name: copy.name, createdAtMs: copy.createdAtMs },
+      disk: { ...diskOf(copy), ...sizedOptions(copy.options), replicatedAtMs: copyOf(copy).replicatedAtMs ?? 0 },
       ...{ present: true, hasData: true, removed: false, shared: false },
     }));
   }
 
   /** Creates the task's volumes if necessary. Returns false if one cannot be mounted. */
   mount(task: Task): boolean {
-    return dataOf(task).every(({ name }) => {
-      const copy = this.#copies.get(name) ?? this.#create({ name, dataId: task.id });
-      if (copyOf(copy).state !== "active") return false;
-      this.#world.checks.started(task, { volume: name, nodeId: this.#nodeId, dataId: copy.dataId });
-      return true;
-    });
+    const copies = dataOf(task).map(
+      ({ name, options }) => this.#copies.get(name) ?? this.#newCopy({ name, options, dataId: task.id, lastWrite: "" }),
+    );
+    if (copies.some((copy) => copyOf(copy).state !== "active")) return false;
+    for (const copy of copies) {
+      const { dataId, lastWrite, name: volume } = copy;
+      this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
+      this.#world.writes?.started(task, { volume, lastWrite });
+      this.#copies.set(volume, { ...copy, lastWrite: task.id });
+    }
+    return true;
   }
 
   /** Does nothing while a task uses the volume. */
@@ -59,56 +60,114 @@ export class NodeCopies {
   }
 
   /** Returns the ID of the backup that the job made, if any. Throws a SwarmError if the job fails. */
-  run({ id, volume, work }: VolumeJob, series: string): string | undefined {
+  run(job: VolumeJob, series: string): string | undefined {
+    const { id, volume, work } = job;
     const { checks, repository, situations } = this.#world;
     if (work?.$case === "backup") {
       const scheduleIds = defined(checks.scheduleIds.get(id), "the job's schedules");
-      const { dataId } = this.#find(volume);
+      const { dataId } = this.#current(volume);
       situations[scheduleIds.length === 0 ? "manual backups" : "scheduled backups"] += 1;
       return repository.add({ volume, node: this.#nodeId, series, dataId, scheduleIds });
     }
-    if (work?.$case === "restore") {
-      if (!repository.list().some((each) => each.id === work.value.snapshotId))
+    if (work?.$case === "restore" || work?.$case === "restoreTest") {
+      const { options, snapshotId, stagedId } = work.value;
+      if (!repository.list().some((each) => each.id === snapshotId))
         throw preconditionError("the backup does not exist");
-      this.staged.add(work.value.stagedId);
+      const copy = this.#newCopy({ name: volume, options, dataId: stagedId, lastWrite: stagedId });
+      if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);
     else if (work?.$case === "retire") this.#retire(volume, work.value);
+    else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
+    else if (work?.$case === "replicate") this.#replicate(this.#pull(job, { ...work.value, final: false }));
     else assert.fail(`a simulated node cannot run a ${work?.$case} job`);
     return undefined;
+  }
+
+  /** Returns a snapshot of the peer's copy. */
+  #pull({ peerNodeId, volume }: VolumeJob, { epoch, final }: Pick<CopyWork, "epoch" | "final">): Copy {
+    const peer = defined(this.#world.nodes.get(peerNodeId), "the peer").copies;
+    const source = peer.#current(volume);
+    if (copyOf(source).epoch !== epoch) throw preconditionError("the peer's copy has another epoch");
+    if (final && peer.#isInUse(volume)) throw preconditionError("the volume is in use");
+    if (final) peer.#copies.set(volume, { ...source, copy: { ...copyOf(source), state: "sealed" } });
+    return this.#newCopy({ ...source, lastWrite: source.lastWrite + (peer.#isInUse(volume) ? " (in part)" : "") });
+  }
+
+  #copy(source: Copy, { final, sized, stagedId }: CopyWork): void {
+    const { lineage } = copyOf(source);
+    const { name = source.name } = this.staged.get(stagedId)?.copy ?? {};
+    if (name !== source.name) this.#world.fail(`volumes ${name} and ${source.name} are copied into one directory`);
+    const existing = this.#copies.get(source.name);
+    const isInPlace = sized && existing !== undefined && isSpare(existing) && copyOf(existing).lineage === lineage;
+    if (isInPlace) this.#replicate(source);
+    else this.#checkReplaceable(source.name, { lineage, overwrite: false });
+    if (final) this.staged.set(stagedId, { copy: source, isInPlace });
+  }
+
+  #replicate(source: Copy): void {
+    const { epoch, lineage } = copyOf(source);
+    const copy = { state: "replica", lineage, epoch, replicatedAtMs: source.createdAtMs } as const;
+    const existing = this.#copies.get(source.name) ?? { ...source, copy };
+    const own = copyOf(existing);
+    const isBehind = own.lineage === lineage && Math.max(own.epoch, own.newerEpoch ?? 0) <= epoch;
+    if (!isSpare(existing) || !isBehind || this.#isInUse(source.name))
+      throw preconditionError("the copy cannot become a replica");
+    this.#copies.set(source.name, { ...source, createdAtMs: existing.createdAtMs, copy });
   }
 
   #activate(name: string, work: ActivateWork): void {
     const existing = this.#copies.get(name);
     if (existing !== undefined && isActivated(existing, work)) return;
     const record = work.stagedId === "" ? this.#find(name) : this.#install(name, work);
+    this.staged.delete(work.stagedId);
+    if (work.stagedId === "" && copyOf(record).state === "replica") {
+      this.#world.checks.promoted(name);
+      this.#world.writes?.promoted({ volume: name, lastWrite: record.lastWrite });
+    }
     this.#copies.set(name, { ...record, copy: { state: "active", lineage: work.lineage, epoch: work.epoch } });
   }
 
-  #install(name: string, { overwrite, stagedId }: ActivateWork): Copy {
+  #install(name: string, work: ActivateWork): Copy {
     const { checks } = this.#world;
-    const data = { volume: name, nodeId: this.#nodeId, dataId: stagedId };
-    const replacesData = this.#copies.has(name);
-    if (!this.staged.has(stagedId)) throw preconditionError("the staged copy does not exist");
-    checks.installing(data);
-    if (this.#isInUse(name) || (replacesData && !overwrite)) throw preconditionError("the volume cannot be replaced");
-    checks.installed(data, { replacesData });
-    this.staged.delete(stagedId);
-    return this.#create({ name, dataId: stagedId });
+    const { copy: staged, isInPlace = false } = this.staged.get(work.stagedId) ?? {};
+    if (staged?.name !== name) throw preconditionError("the staged copy does not exist");
+    if (isInPlace) return this.#find(name);
+    const data = { volume: name, nodeId: this.#nodeId, dataId: staged.dataId };
+    const isRestore = staged.dataId === work.stagedId;
+    if (isRestore) checks.installing(data);
+    this.#checkReplaceable(name, work);
+    const existing = this.#copies.get(name);
+    if (isRestore)
+      checks.installed(data, { replacesData: existing !== undefined && !isSupersededIn(existing, work.lineage) });
+    return this.#newCopy(staged);
   }
 
-  #retire(name: string, { epoch: newerEpoch, lineage }: RetireWork): void {
+  #checkReplaceable(name: string, { lineage, overwrite }: Pick<ActivateWork, "lineage" | "overwrite">): void {
+    const existing = this.#copies.get(name);
+    if (this.#isInUse(name) || (existing !== undefined && !overwrite && !isSupersededIn(existing, lineage)))
+      throw preconditionError("the volume cannot be replaced");
+  }
+
+  #retire(name: string, work: RetireWork): void {
     const record = this.#copies.get(name);
-    if (record === undefined || copyOf(record).epoch >= newerEpoch) return;
-    if (!["", lineage].includes(copyOf(record).lineage)) throw preconditionError("the copy is unrelated");
-    const copy = { ...copyOf(record), state: "retired", lineage, newerEpoch, diverged: true } as const;
-    this.#copies.set(name, { ...record, copy });
+    if (record === undefined || copyOf(record).epoch >= work.epoch) return;
+    const { epoch, lineage, state, ...old } = copyOf(record);
+    if (!["", work.lineage].includes(lineage)) throw preconditionError("the copy is unrelated");
+    const diverged = old.diverged === true || state === "active" || (state === "sealed" && work.diverged);
+    const newerEpoch = Math.max(old.newerEpoch ?? 0, work.epoch);
+    this.#copies.set(name, {
+      ...record,
+      copy: { state: "retired", lineage: work.lineage, epoch, newerEpoch, diverged },
+    });
   }
 
-  #create(values: Pick<Copy, "dataId" | "name">): Copy {
-    const createdAtMs = Math.floor(EPOCH_MS + this.#world.scheduler.nowMs);
-    const copy = { ...values, createdAtMs, labels: {}, options: {}, containerId: "" };
-    this.#copies.set(copy.name, copy);
-    return copy;
+  #newCopy(values: Pick<Copy, "dataId" | "lastWrite" | "name" | "options">): Copy {
+    return { ...values, createdAtMs: Math.floor(EPOCH_MS + this.#world.scheduler.nowMs), labels: {}, containerId: "" };
+  }
+
+  #current(name: string): Copy {
+    if (isSpare(this.#find(name))) throw preconditionError("the copy is not the current one");
+    return this.#find(name);
   }
 
   #find(name: string): Copy {

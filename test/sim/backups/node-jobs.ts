@@ -10,7 +10,10 @@ import { VolumeJobStatus, VolumeJobStatus_State as State } from "../../../proto/
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { LOST_VOLUME } from "./initial-state.ts";
-import { type BackupWorld, NodeCopies } from "./node-copies.ts";
+import { NodeCopies } from "./node-copies.ts";
+import type { BackupWorld } from "./world.ts";
+
+const REPLICA_RETRY_MS = 5_000;
 
 export class NodeJobs {
   readonly copies: NodeCopies;
@@ -19,35 +22,51 @@ export class NodeJobs {
   /** The last request of each kind. A failed one ends the session, so the next one differs. */
   readonly #sent = new Map<string, string>();
   readonly #random: Random;
-  readonly #trace: (line: string) => void;
+  /** When each replicate job transfers next. */
+  readonly #dueMs = new WeakMap<AssignedJob, number>();
+  readonly #nodeId: string;
+  readonly #world: BackupWorld;
+  #isAway = false;
 
   constructor(nodeId: string, world: BackupWorld) {
     this.copies = new NodeCopies(nodeId, world);
     this.#random = world.fork();
-    this.#trace = (line) => world.trace(`${nodeId} ${line}`);
+    this.#nodeId = nodeId;
+    this.#world = world;
   }
 
   take(message: AssignmentsMessage): void {
     for (const assigned of this.#assigned.take(message) ?? []) {
+      if (assigned.job.nodeId !== this.#nodeId) continue;
       this.#statuses.set(assigned, VolumeJobStatus.create({ state: State.RUNNING, doneBytes: 1 }));
       assigned.abort.signal.addEventListener("abort", () => this.#statuses.delete(assigned));
     }
     const { staged } = this.copies;
-    for (const id of staged) if (!this.#assigned.stagedIds().includes(id)) staged.delete(id);
+    for (const id of staged.keys()) if (!this.#assigned.stagedIds().includes(id)) staged.delete(id);
   }
 
   kill(): void {
     this.#assigned.clear(new SwarmError("Unavailable", "the daemon was killed"));
   }
 
-  tick({ mayFail }: { readonly mayFail: boolean }): void {
+  tick({ isAway }: { readonly isAway: boolean }): void {
+    const { isFaulty, scheduler, trace } = this.#world;
+    const mayFail = isFaulty();
+    this.#isAway = isAway;
     for (const [assigned, status] of this.#statuses) {
       const { volume, work } = assigned.job;
       if (status.state !== State.RUNNING || work?.$case === "reserve") continue;
+      if (scheduler.nowMs < (this.#dueMs.get(assigned) ?? 0)) continue;
       if (mayFail && this.#random.float() > 0.1) continue;
       // A failed recovery would wait for the operator.
       const next = { ...status, ...this.#run(assigned, mayFail && volume !== LOST_VOLUME ? 0.1 : 0) };
-      this.#trace(`ends its ${work?.$case} job on ${volume}: ${next.error || "ok"} ${next.snapshotId.slice(0, 8)}`);
+      trace(
+        `${this.#nodeId} ends its ${work?.$case} job on ${volume}: ${next.error || "ok"} ${next.snapshotId.slice(0, 8)}`,
+      );
+      if (work?.$case === "replicate") {
+        this.#dueMs.set(assigned, scheduler.nowMs + (next.error === "" ? work.value.intervalMs : REPLICA_RETRY_MS));
+        next.state = State.RUNNING;
+      }
       this.#statuses.set(assigned, next);
     }
   }
@@ -75,11 +94,14 @@ export class NodeJobs {
     const failSometimes = (): void => {
       if (writes && this.#random.float() < failureRate) throw preconditionError("input/output error");
     };
+    const peer = this.#world.nodes.get(job.peerNodeId);
     try {
+      if (peer !== undefined && (this.#isAway || peer.#isAway || peer.#assigned.get(job.id) === undefined))
+        throw preconditionError("the peer does not respond");
       failSometimes();
       const snapshotId = this.copies.run(job, latest.repository?.series ?? "") ?? "";
       failSometimes();
-      return { state: State.SUCCEEDED, snapshotId };
+      return { state: State.SUCCEEDED, error: "", snapshotId };
     } catch (error) {
       if (!(error instanceof SwarmError)) throw error;
       return { state: State.FAILED, error: error.message };

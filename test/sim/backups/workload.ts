@@ -7,12 +7,10 @@ import { WORKERS } from "../initial-objects.ts";
 import { Operators } from "../operators.ts";
 import { tolerating } from "../users.ts";
 import type { Workload, WorkloadDeps } from "../workload.ts";
-import { BackupChecks, unfinishedOperation } from "./checks.ts";
+import { unfinishedOperation } from "./checks.ts";
 import { BackupCommands } from "./commands.ts";
-import { SPARE_LABELS, createInitialState } from "./initial-state.ts";
-import { NodeJobs } from "./node-jobs.ts";
-import { SimRepository } from "./repository.ts";
-import { noSituations } from "./situations.ts";
+import { SERVICES, SPARE_LABELS, createDestination, createRecovering } from "./initial-state.ts";
+import { withBackups } from "./world.ts";
 
 /** Long enough for three runs of a schedule. */
 const FAULTS_MS = 170_000;
@@ -21,13 +19,10 @@ export function backupsWorkload(deps: WorkloadDeps): Workload {
   const { fail, fork, seed, trace } = deps;
   const random = fork();
   const hosts = new Hosts(fail);
-  const situations = noSituations();
-  const checks = new BackupChecks(deps, hosts, situations);
-  const repository = new SimRepository(deps, situations);
-  const world = { ...deps, checks, hosts, repository, situations };
+  const world = withBackups({ ...deps, hosts });
+  const { checks, nodes: volumeJobs, repository, situations } = world;
   const operators = new Operators({ random: fork(), hosts, trace });
   const commands = new BackupCommands(world);
-  const volumeJobs = new Map(WORKERS.map((id) => [id, new NodeJobs(id, world)]));
   // No task starts on a node that has a stale copy of its volume.
   const removeStaleCopies = (view: ReadTx): void => {
     for (const { name, nodeId, stale } of view.volumes.all())
@@ -42,7 +37,11 @@ export function backupsWorkload(deps: WorkloadDeps): Workload {
     hosts,
     volumeJobs,
     repositories: (clock) => repository.client(clock),
-    fill: (store) => createInitialState(store, world),
+    fill: async (store) => {
+      await Operators.createCluster(store, deps.clusterId);
+      await createDestination(store);
+      await createRecovering(store, world, SERVICES);
+    },
     disturb: (agents) => {
       if (random.float() < 0.5) operators.disturb(agents);
     },

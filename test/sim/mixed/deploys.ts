@@ -1,30 +1,101 @@
-// Deploys new releases of the stack.
+// Deploys good and broken releases of the stack, with a job, a secret and registry credentials, and cancels deploys.
 
-import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { Deployment_State as State, StackFile, StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { hasEnded } from "../../../proto/model/service/stack.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
-import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { LOCAL } from "../../support/network-control.ts";
-import type { Command, Feature, World } from "./feature.ts";
-import { STACK, stackServices } from "./stack.ts";
+import { specOf } from "../../support/volume-cluster.ts";
+import { isGood, pick, withRelease } from "../updates/specs.ts";
+import type { Command, Feature, Leader, World } from "./feature.ts";
+import { STACK, WEB, stackServices } from "./stack.ts";
 
-export function deploys({ trace }: World, configure: NonNullable<Feature["configure"]>): Feature {
-  let releases = 0;
-  const deploy: Command = async ({ control }) => {
-    const image = `good:${(releases += 1)}`;
-    const services = stackServices().map(({ task, ...spec }) => ({
-      ...StackService.create(),
-      spec: configure({ ...spec, task: { ...task, container: { ...task.container, image } } }),
-    }));
-    trace(`deploy ${image}`);
-    const stack = { ...StackSpec.create({ name: STACK }), services };
-    await collectPages(
-      control.deployStack(stackMessages(stack, { requestId: `r${releases}`, timeoutMs: 40_000 }), LOCAL),
-    );
+export const SECRET = "app_key";
+const JOB = specOf("app_migrate", [], {
+  mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } },
+});
+const LOGINS = { logins: [RegistryLogin.create({ registry: "docker.io", username: "ci", password: "hush" })] };
+const KINDS = ["good", "good", "good", "good", "bad", "crash", "unhealthy"];
+const TIMEOUT_MS = 40_000;
+
+export function deploys({ fork, trace }: World, configure: NonNullable<Feature["configure"]>): Feature {
+  const random = fork();
+  let number = 0;
+  const release = (spec: NormalizedServiceSpec, kind: string): NormalizedServiceSpec => {
+    const uses = spec.name === WEB ? { secret: SECRET } : {};
+    const { rollback, task, update } = withRelease(spec, { kind, number: (number += 1), uses }, random);
+    const restart = { ...task.restart, delayMs: 3_000, maxDelayMs: 8_000 };
+    const next = { ...spec, task: { ...task, restart, placement: spec.task.placement } };
+    // Start-first would be a request for two writers.
+    const order = spec.name === WEB ? {} : { order: undefined };
+    return spec === JOB ? next : { ...next, update: { ...update, ...order }, rollback: { ...rollback, ...order } };
   };
+  /** The latest good release of each service. */
+  let good = stackServices().map((spec) => release(spec, "good"));
+
+  const send = async (
+    { control }: Leader,
+    specs: readonly NormalizedServiceSpec[],
+    timeoutMs: number,
+  ): Promise<void> => {
+    const services = specs.map((spec) => {
+      const preDeploy = spec.name === JOB.name;
+      return { ...StackService.create({ preDeploy }), spec: preDeploy ? spec : configure(spec) };
+    });
+    const secrets = [StackFile.create({ name: SECRET, data: Buffer.from("key") })];
+    const options = { requestId: `r${(number += 1)}`, prune: true, logins: LOGINS, timeoutMs };
+    trace(`deploy ${specs.map(({ name, task }) => `${name}=${task.container.image}`).join(" ")}`);
+    const stack = { ...StackSpec.create({ name: STACK }), secrets, services };
+    await collectPages(control.deployStack(stackMessages(stack, options), LOCAL));
+  };
+  const deploy: Command = async (leader) => {
+    if (isDeploying(leader.store.view())) {
+      if (random.float() < 0.1) await leader.control.cancelDeployment({ stack: STACK, requestId: "" }, LOCAL);
+      return;
+    }
+    const specs = good.map((spec) => (random.float() < 0.4 ? release(spec, pick(random, KINDS)) : spec));
+    good = good.map((old) => specs.find(({ name, task }) => name === old.name && isGood(task)) ?? old);
+    await send(leader, random.float() < 0.4 ? [...specs, release(JOB, "job")] : specs, TIMEOUT_MS);
+  };
+  const isIn = (state: State) => (view: ReadTx) => view.deployments.all().some((each) => each.state === state);
   return {
     commands: [deploy],
-    repair: deploy,
-    phases: { "update: updating": (view) => view.services.all().some((each) => isUpdateInProgress(each.updateStatus)) },
+    react: async (leader) => {
+      const view = leader.store.view();
+      if (view.services.byName(WEB).length === 0 && !isDeploying(view)) await send(leader, good, 3 * TIMEOUT_MS);
+    },
+    repair: async (leader) => {
+      const view = leader.store.view();
+      if (isDeploying(view)) throw preconditionError("a deploy does not end");
+      const specs = good.map((spec) => (needsRelease(view, spec) ? release(spec, "good") : spec));
+      await send(leader, specs, 5 * TIMEOUT_MS);
+    },
+    restProblem: (view) => {
+      const [last] = view.deployments
+        .all()
+        .filter(({ stack }) => stack === STACK)
+        .sort((a, b) => b.number - a.number);
+      return last?.state === State.COMPLETE ? undefined : `the last deploy is not complete: ${JSON.stringify(last)}`;
+    },
+    phases: {
+      "deploy: deploying": isIn(State.DEPLOYING),
+      "deploy: removing": isIn(State.REMOVING),
+      "deploy: rolling back": isIn(State.ROLLING_BACK),
+    },
   };
+}
+
+function isDeploying(view: ReadTx): boolean {
+  return !view.deployments.all().every(hasEnded);
+}
+
+/** Whether the service's last update waits for a user or has given up on a slot. */
+function needsRelease(view: ReadTx, { name }: NormalizedServiceSpec): boolean {
+  const status = view.services.byName(name)[0]?.updateStatus;
+  return status !== undefined && (status.failedSlots.length + status.forgivenSlots.length > 0 || isPaused(status));
 }

@@ -5,13 +5,16 @@ import type { Store } from "../../../manager/store/store.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { AgentHooks } from "../agent.ts";
-import type { Hosts } from "../hosts.ts";
+import type { BackupWorld } from "../backups/world.ts";
 import type { Running } from "../machine.ts";
-import type { Workload, WorkloadDeps } from "../workload.ts";
+import type { Containers, Moment } from "../updates/containers.ts";
+import type { Workload } from "../workload.ts";
+import type { WriteChecks } from "./write-checks.ts";
 
-export interface World extends WorkloadDeps {
-  /** What really runs on the workers. */
-  readonly hosts: Hosts;
+export interface World extends BackupWorld {
+  readonly containers: Containers;
+  readonly now: () => Moment;
+  readonly writes: WriteChecks;
 }
 
 export interface Leader {
@@ -26,6 +29,8 @@ export type Command = (leader: Leader) => Promise<unknown>;
 export interface Feature extends Pick<Workload, "disturb" | "fill" | "restProblem" | "situations"> {
   /** One of them runs when it is the feature's turn. List a command twice to run it more often. */
   readonly commands?: readonly Command[];
+  /** Runs about every two seconds during the faults, for commands that depend on the state. */
+  readonly react?: Command;
   /** Adds the feature's settings to a service of the stack, before every deploy. */
   readonly configure?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
   /** Creates the feature's part of a worker. */

@@ -1,10 +1,18 @@
 // The features of the mixed workload.
 
+import { backups } from "./backups.ts";
 import { deploys } from "./deploys.ts";
+import { drains } from "./drains.ts";
+import { failovers } from "./failovers.ts";
 import type { Feature, World } from "./feature.ts";
+import { moves } from "./moves.ts";
+import { updates } from "./updates.ts";
+import { upkeep } from "./upkeep.ts";
 
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
+    ...[drains, moves, failovers, backups, updates, upkeep].map((create) => create(world)),
+    // Last, because its repair deploys to the repaired cluster.
     deploys(world, (spec) => features.reduce((result, { configure }) => configure?.(result) ?? result, spec)),
   ];
   return features;

@@ -6,9 +6,18 @@ import { local, specOf } from "../../support/volume-cluster.ts";
 export const STACK = "app";
 /** Has no volume. */
 export const WEB = "app_web";
-/** Has one task and one volume. */
+/** Has one task and the replicated volume. */
 export const DB = "app_db";
+export const REPLICATED = "app_data";
+/** The last two are plain, and belong to the same task. */
+export const VOLUMES: readonly string[] = [REPLICATED, "app_files", "app_index-1"];
 
 export function stackServices(): readonly NormalizedServiceSpec[] {
-  return [specOf(WEB, [], { replicas: 2 }), specOf(DB, [local("app_data")])];
+  // The data changes its node, so write-checks.ts follows it instead of hosts.ts.
+  const stateful = { labels: { exempt: "empty" }, constraints: ["node.labels.fit!=no"] };
+  return [
+    specOf(WEB, [], { replicas: 2 }),
+    specOf(DB, [local(REPLICATED, { volumeOptions: { size: "1G", replicas: "2" } })], stateful),
+    specOf("app_files", [local("app_files"), local("app_index-{{.Task.Slot}}")], stateful),
+  ];
 }

@@ -2,7 +2,7 @@
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
-import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { type Canaries, checkCanary } from "./canary-checks.ts";
@@ -52,13 +52,13 @@ export class UpdateChecks {
     return this.#watched.get(serviceId)?.record.proven;
   }
 
-  look(view: ReadTx): void {
+  look(view: ReadTx, all: readonly NormalizedService[] = view.services.all()): void {
     if (view.version <= this.#version) return;
     this.#version = view.version;
     const { containers } = this.#parts;
     const now = this.#parts.now();
     const nodes = new Map(view.nodes.all().map((node) => [node.id, node]));
-    const services = view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+    const services = all.filter(({ pendingDelete }) => !pendingDelete);
     if (now.elections > this.#elections && services.some(({ updateStatus }) => isUpdateInProgress(updateStatus)))
       this.count("elections during an update");
     this.#elections = now.elections;

@@ -1,0 +1,57 @@
+// Takes workers away, most often the home of the replicated volume, and fails over to its replica.
+
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { LOCAL } from "../../support/network-control.ts";
+import { Operators } from "../operators.ts";
+import type { Feature, World } from "./feature.ts";
+import { REPLICATED } from "./stack.ts";
+
+export function failovers({ fail, fork, hosts, trace, writes }: World): Feature {
+  const random = fork();
+  const operators = new Operators({ random, hosts, trace });
+  let homeId: string | undefined;
+  const isPromoting = (view: ReadTx): boolean => view.volumes.byName(REPLICATED).some(awaitsPromotion);
+  return {
+    disturb: (agents) => {
+      const home = agents.filter(({ nodeId }) => nodeId === homeId);
+      if (random.float() < 0.1) operators.disturb(agents);
+      else if (random.float() < 0.25 && home.length > 0) operators.disturb(home);
+    },
+    react: async ({ control, store }) => {
+      const view = store.view();
+      const { nodeId = "" } = homeOf(view) ?? {};
+      homeId = hasReplica(view) ? nodeId : undefined;
+      if (isPromoting(view) && random.float() < 0.15) {
+        trace("cancel the failover");
+        await control.cancelVolumeOperation({ kind: "failover", volume: REPLICATED }, LOCAL);
+      } else if (random.float() < (view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN ? 0.7 : 0.05)) {
+        const force = random.float() < 0.7;
+        trace(`fail over${force ? " with --force" : ""}`);
+        writes.failovers.add(REPLICATED);
+        await control.failoverVolume({ name: REPLICATED, nodeRef: "", force, dryRun: false }, LOCAL);
+        const writer = hosts.usersOf(REPLICATED).find((task) => task.nodeId === nodeId);
+        if (!force && writer !== undefined) fail(`a failover needs no --force although task ${writer.id} still writes`);
+      }
+    },
+    restProblem: (view) => (hasReplica(view) ? undefined : `volume ${REPLICATED} has no current replica`),
+    phases: {
+      "replica: first transfer": (view) =>
+        !hasReplica(view) && view.volumeJobs.all().some(({ work }) => work?.$case === "replicate"),
+      "replica: following": hasReplica,
+      "failover: promoting": isPromoting,
+    },
+  };
+}
+
+function homeOf(view: ReadTx): NormalizedVolumeCopy | undefined {
+  return view.volumes.byName(REPLICATED).find((copy) => copy.homeOf.length > 0);
+}
+
+function hasReplica(view: ReadTx): boolean {
+  const home = homeOf(view);
+  return view.volumes.byName(REPLICATED).some((copy) => isReplica(copy) && copy.disk?.epoch === home?.disk?.epoch);
+}
