@@ -11,6 +11,8 @@ export interface Edit {
 export interface Mutant {
   /** Describes the bug by completing the sentence "it ...". */
   readonly it: string;
+  /** A seed of the simulator that once caught it, which is tried first. */
+  readonly seed?: number;
   readonly edits: readonly Edit[];
 }
 

@@ -1,6 +1,7 @@
 // `npm run mutants:driver`: applies each driver mutant to a copy of the manager, runs the simulator on it, and reports
 // which seed caught it. Fails if a mutant survives. `-- WORD` selects mutants by description. `-- --core` uses the
-// core's mutants instead, which the Raft tests must also catch on their own.
+// core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed` those of the mixed
+// workload.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -11,12 +12,14 @@ import { wholeNumber } from "../support/whole-number.ts";
 import { applyMutant } from "./apply.ts";
 import { chooseMutants, isTimeout } from "./choice.ts";
 import { DRIVER_MUTANTS } from "./driver-mutants.ts";
+import { MIXED_MUTANTS } from "./mixed-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
 
 const ROOT = resolve(import.meta.dirname, "../..");
 /** The files that the simulator needs. */
 const COPIED = [
   "package.json",
+  "agent",
   "manager",
   "proto",
   "test/sim",
@@ -64,6 +67,20 @@ function simulateIn(folder: string, seeds: string): Verdict {
   return { isCaught: true, how: line.slice(0, 240) };
 }
 
+/** Only a violation counts, and only with a seed that passes without the mutant. */
+function simulateMixedIn(folder: string, { seed = 1 }: Mutant): Verdict {
+  const run = (tree: string, ...args: readonly string[]): ReturnType<typeof runIn> =>
+    runIn(tree, ["test/sim/main.ts", "--mixed", ...args]);
+  const failure = /^seed (\d+) FAILED: .*$/m;
+  const [line, found = ""] =
+    failure.exec(run(folder, String(seed)).output) ?? failure.exec(run(folder, "--seeds", values.seeds).output) ?? [];
+  if (line === undefined) return { isCaught: false, how: "no seed violates an invariant" };
+  if (!soundSeeds.has(found) && run(sound, found).verdict !== "passed")
+    throw new Error(`seed ${found} fails without any mutant`);
+  soundSeeds.add(found);
+  return { isCaught: true, how: line.slice(0, 240) };
+}
+
 function unitTests(folder: string): Verdict {
   const files = globSync(UNIT_TESTS, { cwd: folder });
   const { verdict, output } = runIn(folder, ["--test", "--test-isolation=none", "--test-reporter=tap", ...files]);
@@ -78,10 +95,10 @@ function simulate(
 ): Verdict {
   const folder = mkdtempSync(join(tmpdir(), "manager-mutant-"));
   try {
-    cpSync(options.sound, folder, { recursive: true });
+    for (const path of COPIED) cpSync(join(options.sound, path), join(folder, path), { recursive: true });
     linkPackages(folder);
     if (mutant !== null) applyMutant(mutant, join(folder, options.below));
-    return simulateIn(folder, options.seeds);
+    return values.mixed && mutant !== null ? simulateMixedIn(folder, mutant) : simulateIn(folder, options.seeds);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -100,18 +117,24 @@ function linkPackages(folder: string): void {
 const SEEDS_UNBROKEN = "2";
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { core: { type: "boolean", default: false }, seeds: { type: "string", default: "300" } },
+  options: {
+    core: { type: "boolean", default: false },
+    mixed: { type: "boolean", default: false },
+    seeds: { type: "string", default: "300" },
+  },
 });
 wholeNumber("--seeds", values.seeds, 1);
-const list = values.core ? MUTANTS : DRIVER_MUTANTS;
+const list = values.core ? MUTANTS : values.mixed ? MIXED_MUTANTS : DRIVER_MUTANTS;
 const below = values.core ? "manager/raft" : "manager";
 const chosen = chooseMutants(list, positionals);
 const sound = mkdtempSync(join(tmpdir(), "manager-sound-"));
+const soundSeeds = new Set<string>();
 let alive = 0;
 try {
   for (const path of COPIED) cpSync(join(ROOT, path), join(sound, path), { recursive: true });
-  const unbroken = simulate(null, { sound, below, seeds: SEEDS_UNBROKEN });
-  if (unbroken.isCaught) throw new Error(`the tests fail without any mutant: ${unbroken.how}`);
+  linkPackages(sound);
+  const unbroken = values.mixed ? undefined : simulate(null, { sound, below, seeds: SEEDS_UNBROKEN });
+  if (unbroken?.isCaught === true) throw new Error(`the tests fail without any mutant: ${unbroken.how}`);
   for (const mutant of chosen) {
     const { isCaught, how } = simulate(mutant, { sound, below, seeds: values.seeds });
     if (!isCaught) alive += 1;

@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { editedFiles } from "../../../mutants/apply.ts";
 import { DRIVER_MUTANTS } from "../../../mutants/driver-mutants.ts";
+import { MIXED_MUTANTS } from "../../../mutants/mixed-mutants.ts";
 
-test("every listed driver mutant applies to the code and changes it", () => {
+test("every listed mutant of the manager applies to the code and changes it", () => {
   const folder = join(import.meta.dirname, "../../../../manager");
-  for (const mutant of DRIVER_MUTANTS) assert.ok(editedFiles(mutant, folder).size > 0);
+  for (const mutant of [...DRIVER_MUTANTS, ...MIXED_MUTANTS]) assert.ok(editedFiles(mutant, folder).size > 0);
   assert.equal(new Set(DRIVER_MUTANTS.map(({ it }) => it)).size, DRIVER_MUTANTS.length);
 });
