@@ -94,7 +94,9 @@ export const PARTS: readonly Part[] = [
   suite("faults", {
     setup: "test",
     timeoutMinutes: 30,
-    core: { "faults/disks.test.ts": "no acknowledged write is lost with a manager's disk" },
+    // The clients use all the CPU time that they can get.
+    lane: "alone",
+    core: { "faults/leader.test.ts": "no acknowledged write is lost with the leader" },
   }),
   suite("http", {
     variants: haproxyVariants,

@@ -8,18 +8,6 @@ const cluster = await FaultLab.open({ name: "fproc", managers: 3 });
 
 const PAUSES_MS = [100, 500, 1_000, 3_000, 10_000, 30_000];
 
-test("the leader is killed with -9, three times", async () => {
-  await cluster.under(async () => {
-    for (let round = 0; round < 3; round += 1) {
-      const leader = await cluster.leader();
-      await cluster.lab.kill(leader);
-      await pause(1_500);
-      await cluster.spawn(leader);
-      await cluster.untilWhole();
-    }
-  });
-});
-
 test("a follower is killed with -9 and comes back", async () => {
   await cluster.under(async () => {
     const follower = await cluster.follower();
