@@ -6,12 +6,19 @@ import { SLOW_UNIT_TESTS } from "./runner/slow-unit-tests.ts";
 import { haproxyVariants, upgradeVariants } from "./runner/variants.ts";
 import { cachePath } from "./support/setup-cache.ts";
 
-/** For tests that start many programs from the sources. Labs go without, because their daemons must run as installed. */
+/** Programs start faster with it. A full run of a lab suite goes without, so that its daemons run as installed. */
 const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
 
 /** The tests in the directory `test/NAME`. */
 function suite(name: string, options: Partial<FilesPart>): FilesPart {
-  return { name, patterns: [`test/${name}/**/*.test.ts`], setup: name, timeoutMinutes: 15, ...options };
+  return {
+    name,
+    patterns: [`test/${name}/**/*.test.ts`],
+    setup: name,
+    timeoutMinutes: 15,
+    coreEnv: CACHED_CHILDREN,
+    ...options,
+  };
 }
 
 function tool(name: string, scope: ToolPart["scope"], command: string): ToolPart {
@@ -74,7 +81,7 @@ export const PARTS: readonly Part[] = [
   suite("stateful", {
     timeoutMinutes: 60,
     core: { "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations" },
-    coreEnv: { TSSWARM_TEST_OPERATIONS: "4" },
+    coreEnv: { ...CACHED_CHILDREN, TSSWARM_TEST_OPERATIONS: "4" },
   }),
   suite("volumes", {
     core: {

@@ -15,7 +15,7 @@ import { type Lab, type LabNode, labNodePaths } from "./lab.ts";
 import { layoutOf } from "./topology.ts";
 
 const UP_WITHIN_MS = 30_000;
-const POLL_MS = 25;
+const POLL_MS = 75;
 const JOIN_WITHIN_MS = 60_000;
 const CHUNK_BYTES = 262_144;
 

@@ -20,7 +20,7 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   try {
     await startNodes(lab, signal);
     await formCluster(lab, signal);
-    for (const node of lab.nodes) await loadImage(lab, node, demoImage(), signal);
+    await Promise.all(lab.nodes.map((node) => loadImage(lab, node, demoImage(), signal)));
   } catch (error) {
     await labDown(lab, AbortSignal.timeout(60_000));
     throw error;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { PARTS } from "../parts.ts";
 import { RELEASES } from "../releases/releases.ts";
 import { projectFiles } from "../support/source-tree.ts";
-import { jobsOf } from "./jobs.ts";
+import { type Job, jobsOf } from "./jobs.ts";
 import { filesIn } from "./part.ts";
 
 const parts = PARTS.filter((part) => "patterns" in part);
@@ -70,9 +70,7 @@ test("a full run has jobs of every part, under distinct names, and shortens none
   for (const part of PARTS) assert.notEqual(jobsOf(part, "full").length, 0, part.name);
   const jobs = PARTS.flatMap((part) => jobsOf(part, "full"));
   assert.equal(new Set(jobs.map(({ name }) => name)).size, jobs.length);
-  const shortening = parts.flatMap(({ coreEnv = {} }) => Object.keys(coreEnv));
-  assert.deepEqual(
-    jobs.filter(({ env }) => shortening.some((name) => name in env)),
-    [],
-  );
+  const isShortened = ({ env }: Job) => "TSSWARM_TEST_OPERATIONS" in env;
+  assert.deepEqual(jobs.filter(isShortened), []);
+  assert.ok(PARTS.flatMap((part) => jobsOf(part, "core")).some(isShortened));
 });
