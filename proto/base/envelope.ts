@@ -2,7 +2,7 @@
 //
 //   tsswarm-locked-1:<key id>:<base64 of nonce, ciphertext and tag>
 
-import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
+import { type KeyObject, createCipheriv, createDecipheriv, createSecretKey, hkdfSync } from "node:crypto";
 import { SwarmError } from "./errors.ts";
 import type { Random } from "./random.ts";
 
@@ -24,7 +24,7 @@ export function isEnvelope(text: string): boolean {
 
 export function encryptEnvelope(text: string, key: Uint8Array, random: Random): string {
   const nonce = random.bytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, derive(key, "encryption", 32), nonce);
+  const cipher = createCipheriv(CIPHER, cipherKeyOf(key), nonce);
   const body = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]);
   return `${FORMAT}:${idOf(key)}:${body.toString("base64")}\n`;
 }
@@ -38,7 +38,7 @@ export function decryptEnvelope(envelope: string, keys: readonly Uint8Array[], w
   const body = Buffer.from(encoded, "base64");
   try {
     const nonce = body.subarray(0, NONCE_BYTES);
-    const decipher = createDecipheriv(CIPHER, derive(key, "encryption", 32), nonce, { authTagLength: TAG_BYTES });
+    const decipher = createDecipheriv(CIPHER, cipherKeyOf(key), nonce, { authTagLength: TAG_BYTES });
     decipher.setAuthTag(body.subarray(-TAG_BYTES));
     return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]).toString();
   } catch {
@@ -46,10 +46,15 @@ export function decryptEnvelope(envelope: string, keys: readonly Uint8Array[], w
   }
 }
 
+/** Node's crypto functions take several times as long with raw bytes as with a key object. */
+function cipherKeyOf(key: Uint8Array): KeyObject {
+  return createSecretKey(derive(key, "encryption", 32));
+}
+
 function idOf(key: Uint8Array): string {
   return derive(key, "id", 8).toString("hex");
 }
 
 function derive(key: Uint8Array, purpose: string, bytes: number): Buffer {
-  return Buffer.from(hkdfSync("sha256", key, "", `tsswarm autolock ${purpose}`, bytes));
+  return Buffer.from(hkdfSync("sha256", createSecretKey(key), "", `tsswarm autolock ${purpose}`, bytes));
 }
