@@ -1,6 +1,7 @@
 // A clock that advances only when the test advances it. Timers fire in deadline order.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
+import { pendingCrypto } from "./pending-crypto.ts";
 
 interface Timer {
   readonly atMs: number;
@@ -9,7 +10,8 @@ interface Timer {
 
 export class ManualClock implements Clock {
   #nowMs: number;
-  readonly #timers = new Set<Timer>();
+  /** In the order in which they fire. */
+  readonly #timers: Timer[] = [];
 
   constructor(startMs: UnixMs = 1_700_000_000_000) {
     this.#nowMs = startMs;
@@ -25,14 +27,15 @@ export class ManualClock implements Clock {
 
   /** The number of pending timers. */
   get pending(): number {
-    return this.#timers.size;
+    return this.#timers.length;
   }
 
   after(ms: number, action: () => void): () => void {
-    const timer: Timer = { atMs: this.#nowMs + Math.max(0, ms), action };
-    this.#timers.add(timer);
+    const timer: Timer = { atMs: Number.isNaN(ms) ? Infinity : this.#nowMs + Math.max(0, ms), action };
+    this.#timers.splice(this.#timers.findLastIndex(({ atMs }) => atMs <= timer.atMs) + 1, 0, timer);
     return () => {
-      this.#timers.delete(timer);
+      const at = this.#timers.indexOf(timer);
+      if (at >= 0) this.#timers.splice(at, 1);
     };
   }
 
@@ -59,10 +62,14 @@ export class ManualClock implements Clock {
     const endMs = this.#nowMs + ms;
     for (;;) {
       await settled();
-      const next = [...this.#timers].filter((timer) => timer.atMs <= endMs).sort((a, b) => a.atMs - b.atMs)[0];
-      if (next === undefined) break;
+      if (pendingCrypto.size > 0) {
+        await Promise.allSettled(pendingCrypto);
+        continue;
+      }
+      const [next] = this.#timers;
+      if (next === undefined || next.atMs > endMs) break;
       this.#nowMs = Math.max(this.#nowMs, next.atMs);
-      this.#timers.delete(next);
+      this.#timers.shift();
       next.action();
     }
     this.#nowMs = endMs;

@@ -32,6 +32,8 @@ export class RaftEndpoint implements TransportReceiver {
   wasRemoved = false;
   checkPeer: (caller: Caller) => void = () => undefined;
   cannotDial = false;
+  /** While set, streams neither send idle frames nor time out. */
+  dropsTimers = false;
   dials = 0;
   /** The number of active snapshot progress timers. */
   progressTimers = 0;
@@ -139,7 +141,7 @@ export class RaftEndpoint implements TransportReceiver {
   }
 
   #after(ms: number, action: () => void): () => void {
-    if (ms !== 30_000) return systemClock.after(ms, action);
+    if (ms !== 30_000) return systemClock.after(ms, () => (this.dropsTimers ? undefined : action()));
     this.progressTimers += 1;
     let isArmed = true;
     const cancel = systemClock.after(ms, action);

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { overlaps, parseCidr } from "../../../../proto/base/ip.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { Network, NodeStatus_State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import {
   EndpointSpec,
@@ -370,14 +370,14 @@ function fillPool(subnets: readonly string[]): boolean {
   return Array.from({ length: 256 }).every((_, second) => subnets.some((subnet) => touches(subnet, second)));
 }
 
-test("network subnets come from the pools and do not overlap", () => {
+test("network subnets come from the pools and do not overlap", async () => {
   const range = fc.record({ second: fc.nat(255), prefix: fc.integer({ min: 9, max: 24 }) });
   const wholePool = [
     { second: 128, prefix: 9 },
     { second: 0, prefix: 10 },
     { second: 64, prefix: 10 },
   ];
-  fc.assert(
+  await assertProperty(
     fc.property(fc.array(range, { maxLength: 6 }), fc.integer({ min: 1, max: 12 }), (routes, count) => {
       const hosts = routes.map(({ prefix, second }) => `10.${second}.7.0/${prefix}`);
       const node = normalizeNode({
@@ -430,8 +430,8 @@ const ASKED: Readonly<Record<string, Asked>> = {
   s3: { networks: ["wide", "small"], ports: [{ targetPort: 81 }], mode: EndpointSpec_Mode.DNSRR },
 };
 
-test("addresses and ports are always unique, and waiting objects get one when it becomes available", () => {
-  fc.assert(
+test("addresses and ports are always unique, and waiting objects get one when it becomes available", async () => {
+  await assertProperty(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = cluster();
       fake.createNetwork("small", subnet("10.20.0.0/29"));

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { Node, NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
@@ -188,8 +188,8 @@ function play(fake: FakeCluster, each: Op): void {
   }
 }
 
-test("in random runs, every task is replaced once its service allows it and never earlier", () => {
-  fc.assert(
+test("in random runs, every task is replaced once its service allows it and never earlier", async () => {
+  await assertProperty(
     fc.property(fc.array(op, { maxLength: 80 }), (ops) => {
       const fake = start("replace", "keep", "after");
       let awaited: readonly { readonly id: string; readonly until: number }[] = [];

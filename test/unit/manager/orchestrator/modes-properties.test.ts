@@ -4,7 +4,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import {
   CronSchedule,
@@ -131,8 +131,8 @@ function ofRun(fake: FakeCluster, id: string): readonly NormalizedTask[] {
   return fake.tasksOf(id).filter((task) => task.jobIteration === iteration);
 }
 
-test("eventually each node has its tasks, and each job completes as often as requested", () => {
-  fc.assert(
+test("eventually each node has its tasks, and each job completes as often as requested", async () => {
+  await assertProperty(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = start(MODES);
       fake.afterRun = () => {
@@ -166,7 +166,7 @@ test("eventually each node has its tasks, and each job completes as often as req
   );
 });
 
-test("unless a node is lost, a job never exceeds its concurrency, counting tasks that are stopping", () => {
+test("unless a node is lost, a job never exceeds its concurrency, counting tasks that are stopping", async () => {
   const ops = fc.array(
     fc.oneof(
       { weight: 8, arbitrary: harmless },
@@ -175,7 +175,7 @@ test("unless a node is lost, a job never exceeds its concurrency, counting tasks
     ),
     { maxLength: 60 },
   );
-  fc.assert(
+  await assertProperty(
     fc.property(ops, (given) => {
       const fake = start(MODES);
       fake.afterRun = (view) => {
@@ -192,12 +192,12 @@ test("unless a node is lost, a job never exceeds its concurrency, counting tasks
   );
 });
 
-test("a schedule has the same result under any leader, and each due run starts or is counted", () => {
+test("a schedule has the same result under any leader, and each due run starts or is counted", async () => {
   const minutes = fc.array(
     fc.record({ waitMs: fc.integer({ min: 1_000, max: 90_000 }), steps: fc.nat(12), end: fc.boolean() }),
     { minLength: 1, maxLength: 12 },
   );
-  fc.assert(
+  await assertProperty(
     fc.property(minutes, fc.constantFrom(...Object.values(CronSchedule_Concurrency)), (turns, concurrency) => {
       const outcome = (changesLeader: boolean): unknown => {
         const schedule = CronSchedule.create({ expression: "* * * * *", concurrency });

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { NodeStatus_State, type TaskState as State } from "../../../../proto/gen/objects.ts";
 import {
   NodeSpec_Availability,
@@ -152,8 +152,8 @@ function heal(fake: FakeCluster): void {
   }
 }
 
-test("in random runs, the cluster converges to its specs and stays settled", () => {
-  fc.assert(
+test("in random runs, the cluster converges to its specs and stays settled", async () => {
+  await assertProperty(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const fake = start();
       for (const each of ops) play(fake, each);
@@ -183,8 +183,8 @@ test("in random runs, the cluster converges to its specs and stays settled", () 
   );
 });
 
-test("a drained or lost node ends up without desired tasks, and the others stay within their limits", () => {
-  fc.assert(
+test("a drained or lost node ends up without desired tasks, and the others stay within their limits", async () => {
+  await assertProperty(
     fc.property(fc.array(op, { maxLength: 40 }), node, fc.boolean(), (ops, lost, drained) => {
       const fake = start();
       for (const each of ops) play(fake, each);
@@ -211,12 +211,12 @@ test("a drained or lost node ends up without desired tasks, and the others stay 
   );
 });
 
-test("an update takes at most one slot down at a time and replaces every task", () => {
+test("an update takes at most one slot down at a time and replaces every task", async () => {
   const updates = fc.array(fc.record({ image: fc.constantFrom("a:1", "a:2", "a:3"), steps: fc.nat(30) }), {
     minLength: 1,
     maxLength: 4,
   });
-  fc.assert(
+  await assertProperty(
     fc.property(fc.constantFrom("s1", "s2"), fc.integer({ min: 1, max: 4 }), updates, (id, replicas, changes) => {
       const fake = start();
       fake.scale(id, replicas);

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { type TaskState as State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import {
   RestartPolicy,
@@ -142,8 +142,8 @@ function inWork(fake: FakeCluster): number {
     .filter(({ spec, status }) => spec.container.image === NEW && status.state !== TaskState.RUNNING).length;
 }
 
-test("an update without failures respects its parallelism, order and canary, and completes", () => {
-  fc.assert(
+test("an update without failures respects its parallelism, order and canary, and completes", async () => {
+  await assertProperty(
     fc.property(cases(fc.constant("runs")), (each) => {
       const fake = start(each);
       const { parallelism, startFirst } = currentPlan(fake.service("s1"));
@@ -166,8 +166,8 @@ test("an update without failures respects its parallelism, order and canary, and
   );
 });
 
-test("an update ends under any failure, start-first causes no downtime, and a rollback leaves nothing of the new spec", () => {
-  fc.assert(
+test("an update ends under any failure, start-first causes no downtime, and a rollback leaves nothing of the new spec", async () => {
+  await assertProperty(
     fc.property(cases(anyFate), (each) => {
       const fake = start(each);
       fake.afterRun = () => {
@@ -196,7 +196,7 @@ test("an update ends under any failure, start-first causes no downtime, and a ro
   );
 });
 
-test("a leader change at any step, or at every step, gives the same result", () => {
+test("a leader change at any step, or at every step, gives the same result", async () => {
   const end = (fake: FakeCluster): unknown => {
     const { updateStatus, spec } = fake.service("s1");
     return {
@@ -206,7 +206,7 @@ test("a leader change at any step, or at every step, gives the same result", () 
       running: fake.running("s1").map((task) => [task.slot, task.spec.container.image]),
     };
   };
-  fc.assert(
+  await assertProperty(
     fc.property(cases(anyFate), fc.nat(60), (each, at) => {
       const plain = start(each);
       play(plain);

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { choosePlacement } from "../../../../manager/placement/choose.ts";
 import { filtersFor } from "../../../../manager/placement/filters.ts";
 import { LoadBook } from "../../../../manager/placement/load-book.ts";
@@ -91,9 +91,9 @@ function isEven(values: readonly number[]): boolean {
   return Math.max(...values) - Math.min(...values) <= 1;
 }
 
-test("tasks are spread evenly over the values of a label, and nodes without it are a group of their own", () => {
+test("tasks are spread evenly over the values of a label, and nodes without it are a group of their own", async () => {
   const zones = fc.array(fc.constantFrom("a", "b", "c", ""), { minLength: 1, maxLength: 12 });
-  fc.assert(
+  await assertProperty(
     fc.property(zones, fc.nat(25), (given, replicas) => {
       const fake = new FakeCluster();
       for (const [index, zone] of given.entries()) {
@@ -175,7 +175,7 @@ function hasRoom(fake: FakeCluster, nodeId: string, cpus: number): boolean {
   return (LoadBook.of(fake.view).get(nodeId)?.cpus.free ?? 0) >= cpus * 1e9;
 }
 
-test("binpack opens no new node while one that is in use has room, and takes the fullest", () => {
+test("binpack opens no new node while one that is in use has room, and takes the fullest", async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 2, maxLength: 6 });
   const asked = fc.array(
     fc.record({ cpus: fc.integer({ min: 0, max: 3 }), replicas: fc.integer({ min: 1, max: 4 }) }),
@@ -184,7 +184,7 @@ test("binpack opens no new node while one that is in use has room, and takes the
       maxLength: 4,
     },
   );
-  fc.assert(
+  await assertProperty(
     fc.property(sizes, asked, (cpus, services) => {
       const fake = new FakeCluster();
       for (const [index, size] of cpus.entries()) fake.addNode(`n${index}`, { nanoCpus: size * 1e9 });
@@ -224,9 +224,9 @@ test("binpack takes the node with the larger reserved share", () => {
   assert.deepEqual(counts(fake, "s1", byNode), { n1: 2, n2: 3, n3: 0 });
 });
 
-test("named resources go to one task at a time, counts are never exceeded, and freed resources are reused", () => {
+test("named resources go to one task at a time, counts are never exceeded, and freed resources are reused", async () => {
   const replicas = fc.array(fc.nat(6), { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await assertProperty(
     fc.property(replicas, fc.integer({ min: 1, max: 2 }), (steps, count) => {
       const fake = new FakeCluster();
       for (const id of ["n1", "n2", "n3"]) fake.addNode(id);
@@ -375,8 +375,8 @@ function pending(fake: FakeCluster, service: string): NormalizedTask | undefined
   });
 }
 
-test("the scheduler accepts any node with no reason against it, and a task waits only if every node has one", () => {
-  fc.assert(
+test("the scheduler accepts any node with no reason against it, and a task waits only if every node has one", async () => {
+  await assertProperty(
     fc.property(made, ({ fake, asked }) => {
       fake.createService("s1", spec(asked));
       fake.settle();
@@ -400,8 +400,8 @@ test("the scheduler accepts any node with no reason against it, and a task waits
   );
 });
 
-test("the predicted node is where the next task goes, and predicting changes nothing", () => {
-  fc.assert(
+test("the predicted node is where the next task goes, and predicting changes nothing", async () => {
+  await assertProperty(
     fc.property(made, ({ fake, asked }) => {
       fake.createService("s1", spec({ ...asked, replicas: 1 }));
       const book = LoadBook.of(fake.view);

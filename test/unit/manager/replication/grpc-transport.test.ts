@@ -218,10 +218,11 @@ test("a stopping listener closes its idle streams without waiting for their next
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     await untilConnected(a, b);
-    const before = performance.now();
-    await b.stopListening(8_000);
-    // An idle stream sends a frame every second.
-    assert.ok(performance.now() - before < 700);
+    // Neither a next frame nor the end of the grace period ever comes.
+    a.dropsTimers = true;
+    let isStopped = false;
+    void b.stopListening(3_600_000).then(() => (isStopped = true));
+    await spinUntil(() => isStopped);
     await spinUntil(() => b.transport?.lastContactMs(1) === undefined);
   });
 });

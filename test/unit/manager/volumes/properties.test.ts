@@ -7,7 +7,7 @@ import { copyOn, putCopies, withHome } from "../../../../manager/volumes/copies.
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
 
 const NODES = ["a", "b", "c"] as const;
@@ -122,8 +122,8 @@ const event = fc.record({
   rounds: fc.integer({ min: 0, max: 10 }),
 });
 
-test("in random runs, tasks start on their data, one at a time, and run again when the nodes recover", () => {
-  fc.assert(
+test("in random runs, tasks start on their data, one at a time, and run again when the nodes recover", async () => {
+  await assertProperty(
     fc.property(fc.array(event, { minLength: 5, maxLength: 25 }), (events) => {
       const history = new History();
       const { cluster } = history;

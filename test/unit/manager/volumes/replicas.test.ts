@@ -18,7 +18,7 @@ import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { replicaHealth } from "../../../../proto/model/volume/replica-health.ts";
 import { EpochCluster, replicated } from "../../../support/epoch-cluster.ts";
-import { fc } from "../../../support/fast-check.ts";
+import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { local, specOf } from "../../../support/volume-cluster.ts";
 
 /** The service db runs on node a. The first replica is on b. */
@@ -236,7 +236,7 @@ test("each slot fails over on its own, to the freshest complete replica", () => 
   );
 });
 
-test("in any history, tasks start only on the latest promoted copy, and the replica comes back", () => {
+test("in any history, tasks start only on the latest promoted copy, and the replica comes back", async () => {
   const node = fc.constantFrom("a", "b", "c");
   const kind = fc.constantFrom("lose", "return", "failover", "fail jobs", "recover", "crash", "leader", "wait");
   const events = fc.array(fc.tuple(kind, node, fc.nat(8)), { minLength: 5, maxLength: 20 });
@@ -274,7 +274,7 @@ test("in any history, tasks start only on the latest promoted copy, and the repl
     assert.deepEqual([active.map(([id]) => id), cluster.first("db").nodeId], [[`${home}.data`], home]);
     assert.deepEqual([cluster.jobs().length, healthOf(cluster)], [1, ["ok"]]);
   };
-  fc.assert(fc.property(events, check), { numRuns: 15 });
+  await assertProperty(fc.property(events, check), { numRuns: 15 });
 });
 
 test("replicas follow a move to their own node", () => {

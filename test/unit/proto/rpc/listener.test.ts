@@ -52,7 +52,9 @@ async function serving(
   }
 }
 
-test("closing ends connections that the peer keeps open", async () => {
+test("closing ends connections that the peer keeps open", async (t) => {
+  // With timers stopped, the connection cannot time out by itself.
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   await serving(async ({ port, server, ca }) => {
     const { caPem, certPem, keyPem } = await ca.certify({ role: "worker", nodeId: "w1" });
     const identity = { ca: caPem, cert: certPem, key: keyPem, rejectUnauthorized: false };
@@ -64,11 +66,10 @@ test("closing ends connections that the peer keeps open", async () => {
     call.write(Buffer.from([0, 0]));
     await new Promise((resolve) => session.once("remoteSettings", resolve));
     await sleep(50);
-    const beforeMs = performance.now();
-    await server.close(50);
-    await spinUntil(() => session.destroyed);
-    // The connection would time out by itself after ten seconds.
-    assert.ok(performance.now() - beforeMs < 5_000);
+    let isClosed = false;
+    void server.close(50).then(() => (isClosed = true));
+    t.mock.timers.tick(50);
+    await spinUntil(() => isClosed && session.destroyed);
   });
 });
 

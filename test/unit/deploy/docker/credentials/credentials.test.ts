@@ -179,8 +179,8 @@ test("a helper stores, returns and erases credentials", async () => {
 });
 
 test("reports a helper that is missing, fails, hangs or never finishes", async () => {
-  const from = (name: string): Promise<unknown> =>
-    readCredentials("reg.example", { ...home({ credsStore: name }), helperMs: 500 });
+  const from = (name: string, helperMs = 60_000): Promise<unknown> =>
+    readCredentials("reg.example", { ...home({ credsStore: name }), helperMs });
   helper("refuses", "echo locked; exit 3");
   helper("hangs", "exec sleep 60");
   helper("floods", "yes 2> /dev/null");
@@ -193,14 +193,14 @@ test("reports a helper that is missing, fails, hangs or never finishes", async (
   writeFileSync(`${top}/bin/docker-credential-plain`, "", { mode: 0o644 });
   await assert.rejects(from("plain"), /exec: "docker-credential-plain": executable file not found in \$PATH/);
   await assert.rejects(from("refuses"), /error getting credentials - err: exit status 3, out: `locked`/);
-  await assert.rejects(from("hangs"), /timed out after 0\.5 s/);
-  await assert.rejects(from("floods"), /larger than 1048576 bytes|timed out/);
+  await assert.rejects(from("hangs", 500), /timed out after 0\.5 s/);
+  await assert.rejects(from("floods"), /larger than 1048576 bytes/);
   await assert.rejects(
     from("garbles"),
     (error: Error) => /did not return a JSON object/.test(error.message) && !/hidden/.test(error.message),
   );
   await assert.rejects(
-    from("lingers"),
+    from("lingers", 500),
     (error: Error) => /timed out after/.test(error.message) && !/hidden/.test(error.message),
   );
   await assert.rejects(from("../x"), /invalid credential helper name/);
