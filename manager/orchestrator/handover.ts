@@ -22,7 +22,8 @@ import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
-import { slotLabel } from "./update/view.ts";
+import { slotLabel } from "./update/failure.ts";
+import { sparedUntil } from "./update/probation.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -40,7 +41,7 @@ export class HandoverPass implements Pass {
   readonly #newId: NewId;
   /** Slot keys. */
   readonly #dirty = new Set<string>();
-  /** Slots with a replacement in progress, and when the successor's restart delay ends. */
+  /** Slots with a replacement in progress, and when the successor's restart delay or its version's probation ends. */
   readonly #open = new Map<string, UnixMs | null>();
   #hasChanged = false;
 
@@ -84,7 +85,10 @@ export class HandoverPass implements Pass {
     const handover = { service, standby, outgoing };
     if (due > run.now || !isPrepared(tx, handover)) return 1;
     if (!mayStopNow(tx, handover)) return tx.tasks.byService(service.id).length;
-    return stopTask(tx, outgoing, run.limit) ? 1 : "full";
+    const until = sparedUntil(tx, { current: standby, outgoing }, run.now);
+    if (until === undefined) return stopTask(tx, outgoing, run.limit) ? 1 : "full";
+    this.#open.set(key, until);
+    return tx.tasks.byService(service.id).length;
   }
 }
 

@@ -15,20 +15,24 @@ const PEER = 16.6;
 const QUICK = ["--update-parallelism", "2", "--update-monitor", "0s", "--stop-grace-period", "1s"];
 
 export const bench: Bench = async (signal) => {
-  const seconds = await BenchLab.with(
+  const { seconds, monitored } = await BenchLab.with(
     { name: "upd", workers: 2 },
     async (lab) => {
       await lab.timeService({ name: "web", replicas: REPLICAS, flags: QUICK }, signal);
       const found: number[] = [];
       for (let run = 0; run < RUNS; run += 1) found.push(await once(lab, IMAGES[run % 2] ?? "", signal));
-      return found;
+      await lab.tsswarm(["service", "update", "-d", "--update-monitor", "5s", "web"], signal);
+      return { seconds: found, monitored: await once(lab, IMAGES[RUNS % 2] ?? "", signal) };
     },
     signal,
   );
   const ours = rounded(median(seconds));
   const what = `rolling update of ${REPLICAS} replicas, 2 at a time`;
   const ratio = ratioOf({ ours, peer: PEER });
-  return [{ what, unit: "s", ours, peer: PEER, peer_name: "docker swarm (recorded)", ratio, runs: RUNS }];
+  return [
+    { what, unit: "s", ours, peer: PEER, peer_name: "docker swarm (recorded)", ratio, runs: RUNS },
+    { what: "the same with the default monitoring period", unit: "s", ours: rounded(monitored), runs: 1 },
+  ];
 };
 
 async function once(lab: BenchLab, image: string, signal: AbortSignal): Promise<number> {

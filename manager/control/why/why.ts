@@ -10,7 +10,7 @@ import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
-import { isPaused } from "../../../proto/model/service/update-plan.ts";
+import { isPaused, probationSummary } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { displacedPredecessor } from "../../placement/standby.ts";
@@ -133,5 +133,7 @@ function isFailure(state: TaskState): boolean {
 }
 
 export function reasonOf({ updateStatus }: NormalizedService): string {
-  return isPaused(updateStatus) ? `the update is paused: ${updateStatus.message}` : canarySummary(updateStatus);
+  return isPaused(updateStatus)
+    ? `the update is paused: ${updateStatus.message}`
+    : probationSummary(updateStatus) || canarySummary(updateStatus);
 }

@@ -1,5 +1,6 @@
 // Detects update failures: a task that the update created exited too soon or did not start in time. Failures are
-// derived from those tasks alone, so later restarts by the restart policy do not count.
+// derived from those tasks alone, so later restarts by the restart policy count only while the update waits for
+// them.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { printDuration } from "../../../proto/base/units.ts";
@@ -22,6 +23,11 @@ export interface Failure {
 
 /** States of a task that exited on its own, rather than being stopped or lost with its node. */
 const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+
+/** The slot's label in `failed_slots`. */
+export function slotLabel({ slot, nodeId }: NormalizedTask): string {
+  return slot === 0 ? nodeId : String(slot);
+}
 
 /** Whether the update to the service's latest spec created the task. */
 export function isCreatedByUpdate(task: NormalizedTask, service: NormalizedService): boolean {
@@ -56,9 +62,19 @@ export function failureOf(
   return undefined;
 }
 
+/** Returns an early exit of any task of the latest version, for a slot that the update is waiting for. */
+export function earlyExitOf(slot: Slot, service: NormalizedService, { monitorMs }: UpdatePlan): Failure | undefined {
+  const task = slot.tasks.find((each) => hasCrashed(each, service) && endedTooSoon(each, monitorMs));
+  return task && { slot, atMs: task.endedAtMs, reason: endedReason(task) };
+}
+
 /** A traffic canary is monitored until it is promoted, also after a move. */
-function isCrashedCanary({ specVersion, status }: NormalizedTask, service: NormalizedService): boolean {
-  if (pendingCanary(service.updateStatus) === undefined || specVersion !== service.specVersion) return false;
+function isCrashedCanary(task: NormalizedTask, service: NormalizedService): boolean {
+  return pendingCanary(service.updateStatus) !== undefined && hasCrashed(task, service);
+}
+
+function hasCrashed({ specVersion, status }: NormalizedTask, service: NormalizedService): boolean {
+  if (specVersion !== service.specVersion) return false;
   return EXITED_STATES.includes(status.state) && !isContainerLost(status) && !isStoppedByHost(status);
 }
 

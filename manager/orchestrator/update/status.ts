@@ -13,7 +13,8 @@ import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
-import { type UpdateView, slotLabel } from "./view.ts";
+import { slotLabel } from "./failure.ts";
+import type { UpdateView } from "./view.ts";
 
 export type Verdict =
   | { readonly kind: "goOn" | "stop"; readonly service: NormalizedService }

@@ -33,7 +33,7 @@ export function leavingUntil(
 }
 
 /** Returns the end of a wait, or null if it has ended. */
-function endOf(from: UnixMs, waitMs: number, now: UnixMs): UnixMs | null {
+export function endOf(from: UnixMs, waitMs: number, now: UnixMs): UnixMs | null {
   const leftMs = from + waitMs - now;
   return leftMs > 0 && leftMs <= waitMs + CLOCK_SLACK_MS ? now + leftMs : null;
 }

@@ -187,12 +187,12 @@ export class UpdatePass implements Pass {
     return afterObservation(service, { canary, observation }, facts);
   }
 
-  /** Replaces as many more tasks as parallelism and the canary allow. */
+  /** Replaces as many more tasks as parallelism, the probation and the canary allow. */
   #replace(tx: WriteTx, found: { readonly service: NormalizedService; readonly view: UpdateView }, run: Run): boolean {
     const { service, view } = found;
     const left = replaceableSlots(service) - view.fresh.length;
     const room = Math.max(0, Math.min(view.plan.parallelism - view.busy, left));
-    for (const { current: old } of view.outdated.slice(0, room)) {
+    for (const { current: old } of view.replaceable.slice(0, room)) {
       // A global task on a newly excluded node gets no successor.
       if (isGlobal(service.spec) && isExcluded(tx, old, service)) {
         if (!stopTask(tx, old, run.limit)) return false;

@@ -8,7 +8,7 @@ import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
-import { type UpdatePlan, currentPlan } from "../../../proto/model/service/update-plan.ts";
+import { type UpdatePlan, currentPlan, probationText } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { earlier } from "../../pass.ts";
@@ -19,7 +19,8 @@ import { blockedSlots, isOnUnavailableNode, isOnFullDisk } from "./blocked-slots
 import { isReverting } from "../new-task.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, wasAssigned } from "../slots.ts";
-import { type Failure, failureOf } from "./failure.ts";
+import { type Failure, earlyExitOf, failureOf, slotLabel } from "./failure.ts";
+import { hasServingTask, probationOf } from "./probation.ts";
 import { leavingUntil, stageOf } from "./timing.ts";
 
 export interface UpdateView {
@@ -28,6 +29,8 @@ export interface UpdateView {
   readonly slots: readonly Slot[];
   /** Slots still to be replaced, in replacement order. */
   readonly outdated: readonly Slot[];
+  /** Those of them that the probation of the new version does not hold back. */
+  readonly replaceable: readonly Slot[];
   /** Slots whose current task has the new spec, running or not. */
   readonly fresh: readonly Slot[];
   /** Slots whose successor is outdated while its running predecessor matches the spec. */
@@ -44,13 +47,8 @@ export interface UpdateView {
   readonly isSettled: boolean;
   /** When this view changes by the passage of time alone, or null if never. */
   readonly wake: UnixMs | null;
-  /** Why a new task is not running yet, or empty. */
+  /** Why a new task is not running yet or the update is waiting, or empty. */
   readonly trouble: string;
-}
-
-/** The slot's label in `failed_slots`. */
-export function slotLabel({ slot, nodeId }: NormalizedTask): string {
-  return slot === 0 ? nodeId : String(slot);
 }
 
 export function updateViewOf(
@@ -76,11 +74,17 @@ export function updateViewOf(
   let isSettled = leaving.length === 0;
   let trouble = "";
   const blocked = blockedSlots(tx, canary > 0 ? [] : slots, hasStandbys);
+  const probation = probationOf(tx, service, { now, unblockedSlots: () => slots.filter((slot) => !blocked.has(slot)) });
+  const isSpared = (slot: Slot): boolean =>
+    hasServingTask(slot) && isOutdated(tx, slot.outgoing ?? slot.current, service);
+  const awaited = new Set(probation.room === 0 && slots.some(isSpared) ? probation.awaited : []);
+  if (awaited.size > 0) waits.push(probation.wake);
   for (const slot of slots) {
     // A global task starts when its node returns, and the other nodes do not wait for that.
     const isAway =
       isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && isOnDownNode(tx, slot.current);
-    const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
+    const earlyExit = awaited.has(slot) ? earlyExitOf(slot, service, plan) : undefined;
+    const failure = isAway ? undefined : (failureOf(slot, { service, plan, now }) ?? earlyExit);
     const isKnown = known.has(slotLabel(slot.current));
     if (failure !== undefined && !isKnown) {
       if (blocked.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
@@ -110,8 +114,14 @@ export function updateViewOf(
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
     view.outdated = view.outdated.filter((slot) => slot !== slots[0]).reverse();
-  view.outdated.sort((a, b) => updatePriority(tx, a, service) - updatePriority(tx, b, service));
-  return { ...view, plan, slots, busy, isSettled, trouble, wake: earlier(waits) };
+  view.outdated = view.outdated
+    .map((slot) => ({ slot, priority: updatePriority(tx, slot, service) }))
+    .sort((a, b) => a.priority - b.priority)
+    .map(({ slot }) => slot);
+  const spared = new Set(view.outdated.filter(hasServingTask).slice(probation.room));
+  const replaceable = view.outdated.filter((slot) => !spared.has(slot));
+  if (spared.size > 0 && probation.room === 0 && busy === 0 && canary === 0) trouble = probationText(plan);
+  return { ...view, replaceable, plan, slots, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
 /** A prepared standby is waiting for the update, for example while it is paused, so it has not failed. */
@@ -126,13 +136,14 @@ function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: Normaliz
 }
 
 /**
- * Slots that are not serving are replaced first. A canary goes to a slot that can run it, preferably an earlier
- * canary's.
+ * Slots that are not serving are replaced first, and those on the last working version last. A canary goes to a slot
+ * that can run it, preferably an earlier canary's.
  */
 function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedService): number {
   const turn = isServing(current) ? 1 : 0;
-  if ((service.updateStatus?.canary ?? 0) === 0) return turn;
-  if (!sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec)) return -1;
+  const hasWorked = sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec);
+  if ((service.updateStatus?.canary ?? 0) === 0) return hasWorked ? 2 * turn : turn;
+  if (!hasWorked) return -1;
   return !wasAssigned(current) || isOnUnavailableNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
 }
 

@@ -4,7 +4,7 @@
 import type { TaskStatus } from "../../../proto/gen/objects.ts";
 import { BECAUSE_CANARY, CANARY_IN_PROGRESS } from "../../../proto/model/routes/canary-text.ts";
 import { CANCELLED_BY, IS_REMOVING } from "../../../proto/model/service/stack.ts";
-import { AFTER_CANARY, EXCEPT_FOR } from "../../../proto/model/service/update-plan.ts";
+import { AFTER_CANARY, EXCEPT_FOR, ON_PROBATION } from "../../../proto/model/service/update-plan.ts";
 import { LOST_CONTAINER } from "../../../proto/model/task/lost-container.ts";
 import { failedToPull, isPulling } from "../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -33,12 +33,13 @@ const STATES: readonly RegExp[] = [
   /^((update|rollback) (in progress|paused by hand|completed)|manually requested rollback)$/,
   new RegExp(`^((update|rollback) completed ${EXCEPT_FOR} |update paused ${AFTER_CANARY} |${CANCELLED_BY}).*$`),
   new RegExp(`^(${CANARY_IN_PROGRESS}|update (paused|rolled back) ${BECAUSE_CANARY}) (?!.*cannot be rolled back).*$`),
+  new RegExp(`^update in progress: ${ON_PROBATION} [\\w.]+$`),
   new RegExp(`^[^:]*${IS_REMOVING}$`),
   /^(\d+\/\d+ (running|completed)|scheduled|not run again)$/,
 ];
 
 const CAUSES =
-  /^(timed out|its tasks have not stopped|\d+\/\d+ (running|completed)|it (is still \w+|failed|has not started|was removed during the \w+))$/;
+  /^(timed out|its tasks have not stopped|service [\w.-]+ has not released its data|\d+\/\d+ (running|completed)|it (is still \w+|failed|has not started|was removed during the \w+))$/;
 
 /** Returns undefined if the error may quote something. */
 function knownError(error: string): string | undefined {

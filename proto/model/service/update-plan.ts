@@ -1,6 +1,7 @@
 // A service update's state and its effective settings with defaults applied. The orchestrator follows them and the CLI
 // displays them. Pure.
 
+import { printDuration } from "../../base/units.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../gen/objects.ts";
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../../gen/specs.ts";
 import { DEFAULTS } from "../defaults.ts";
@@ -54,6 +55,17 @@ export function isCompleted(status: Status): boolean {
  */
 export const AFTER_CANARY = "after its canary";
 export const EXCEPT_FOR = "except for";
+
+export const ON_PROBATION = "the remaining tasks are replaced once a new one has run for";
+
+export function probationText({ monitorMs }: UpdatePlan): string {
+  return `${ON_PROBATION} ${printDuration(monitorMs)}`;
+}
+
+/** The message of an update that is waiting for its first task to pass the monitoring period, or else empty. */
+export function probationSummary(status: Status): string {
+  return isUpdateInProgress(status) && status.message.includes(ON_PROBATION) ? status.message : "";
+}
 
 /** Whether failures caused the pause or rollback. User actions set no reason. */
 export function stoppedByFailures({ reason }: UpdateStatus): boolean {

@@ -12,7 +12,7 @@ import {
 import { canarySummary } from "../../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
 import { drainLimitMs, mayBeDraining } from "../../../../proto/model/routes/drain.ts";
-import { currentPlan, isPaused, isRollback } from "../../../../proto/model/service/update-plan.ts";
+import { currentPlan, isPaused, isRollback, probationSummary } from "../../../../proto/model/service/update-plan.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { Screen, raceTimer } from "../../screen.ts";
@@ -96,7 +96,7 @@ async function watchUntilStable(
       if (view === undefined) continue;
       const { outcome } = view;
       const { rolledBack } = state;
-      const notes = rolledBack === undefined ? state.canaryNotes() : [`rollback: ${rolledBack}`];
+      const notes = rolledBack === undefined ? state.notes() : [`rollback: ${rolledBack}`];
       if (state.isCanarySuperseded) return "another update replaced the canary before it was judged";
       if (outcome.kind === "failed") {
         screen?.show(linesOf(view, notes));
@@ -184,11 +184,12 @@ class ServiceTracker {
     return this.#isCanaryPending && status?.trafficCanary === undefined && !isRollback(status);
   }
 
-  /** Describes a traffic canary that was in progress during the wait. */
-  canaryNotes(): readonly string[] {
+  /** Describes a traffic canary that was in progress during the wait, and what the update is waiting for. */
+  notes(): readonly string[] {
     const status = this.#service?.updateStatus;
     const isCurrent = status !== undefined && status.startedAtMs === this.#canaryStartedAtMs;
-    return isCurrent && !isPaused(status) ? [canarySummary(status)] : [];
+    const canary = isCurrent && !isPaused(status) ? canarySummary(status) : "";
+    return [canary, probationSummary(status)].filter((note) => note !== "");
   }
 
   take({ message, isSnapshot }: WatchUpdate): void {

@@ -110,11 +110,13 @@ test("an update is complete when the last new task has run for the monitoring ti
   const startedMs = fake.nowMs;
   fake.updateService("s1", image("web:2"));
   play(fake, "none");
-  assert.equal(images(fake).join(" "), "web:2 web:2 web:2", "the next slot does not wait for it");
+  fake.nowMs += 5_000;
+  play(fake, "none");
+  assert.equal(images(fake).join(" "), "web:2 web:2 web:2", "only the first new task is waited for");
   assert.equal(status(fake).state, UpdateStatus_State.UPDATING);
   fake.newLeader();
   fake.settle();
-  assert.equal(fake.nowMs - startedMs, 5_000);
+  assert.equal(fake.nowMs - startedMs, 10_000);
   assert.equal(status(fake).state, UpdateStatus_State.COMPLETED);
 });
 
