@@ -9,6 +9,7 @@ import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
 import { liveService } from "../store/lookups.ts";
+import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, serviceProgressOf } from "./service-progress.ts";
 import { TransactionFull, type Turn, attempt, currentStep, updateStep, resume } from "./turn.ts";
@@ -64,13 +65,26 @@ function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolea
   const back = new Set<number>();
   for (const step of services) {
     if (!step.after.every((position) => back.has(position))) continue;
-    if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, step);
+    if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, currentStep(turn, step));
     if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
   }
   return back.size === services.length;
 }
 
+/** Undoes the services that took over the step's data, ahead of their turn. Returns true once none writes to it. */
+function reclaimData(turn: Turn, step: NormalizedStep): boolean {
+  for (const taker of awaitedTakers(turn, step)) {
+    if (taker.action === Action.CREATE) removeService(turn, taker, StepState.UNDONE);
+    else if (currentStep(turn, taker).state < StepState.UNDOING) restore(turn, taker);
+  }
+  const [taker] = awaitedTakers(turn, step);
+  if (taker !== undefined && (turn.isOverdue || taker.state === StepState.FAILED))
+    updateStep(turn, step, { state: StepState.FAILED, message: unreleasedText(taker) });
+  return taker === undefined;
+}
+
 function restore(turn: Turn, step: NormalizedStep): void {
+  if (!reclaimData(turn, step)) return;
   if (step.state !== StepState.UNDOING)
     orFail(turn, step, () =>
       updateStep(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }),

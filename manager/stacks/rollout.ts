@@ -15,6 +15,7 @@ import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/serv
 import { applyStep } from "../control/stack/apply.ts";
 import { withDeploymentState, failedDeployment } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
+import { awaitedGiver, unreleasedText } from "./data-handover.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, updateDeployment, currentStep, updateStep, resume } from "./turn.ts";
@@ -73,6 +74,8 @@ function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
 
 function advance(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   if (step.state === StepState.WAITING) {
+    const giver = awaitedGiver(turn, step);
+    if (giver !== undefined) return { kind: "waiting", reason: unreleasedText(giver) };
     // The step would be rolled back at once, which could stop a migration halfway.
     if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not started" };
     const reason = attempt(turn, () => applyStep(turn, step));

@@ -10,6 +10,7 @@ import { nodeName } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import {
+  type SlotOfService,
   dataMountsOf,
   exclusiveMounts,
   isSingleReplica,
@@ -112,7 +113,7 @@ function candidatesOf(
 }
 
 /** Mounts that share a key may access the same files. */
-function keysOf(mount: Mount, task: NormalizedTask): readonly string[] {
+export function keysOf(mount: Mount, task: SlotOfService): readonly string[] {
   return [mount.source, mount.volumeOptions["device"] ?? ""]
     .filter((source) => source !== "")
     .map((source) => mountSourceForSlot({ ...mount, source }, task))

@@ -48,6 +48,7 @@ import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./i
 import { effectiveSpec } from "./effective.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
+import { renameWarnings } from "./second-writer.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { autoscaleWarnings, checkedScaling } from "./autoscale.ts";
@@ -95,7 +96,10 @@ export async function createService(
   });
   const service = findService(deps.store.view(), id);
   const warnings = warningsOf(deps.store.view(), service.spec, request.imageVolumes);
-  return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
+  return {
+    service,
+    warnings: [...warnings, ...renameWarnings(deps.store.view(), service), ...omittedLogWarnings(request, service)],
+  };
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {

@@ -31,6 +31,7 @@ import { effectiveSpec } from "./effective.ts";
 import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
+import { renameWarnings } from "./second-writer.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
@@ -112,6 +113,7 @@ export async function updateService(
   const warnings = [
     ...ignored,
     ...endedCanaryWarnings({ before: found, after: service }),
+    ...renameWarnings(deps.store.view(), { before: found.spec, spec: service.spec }),
     ...backupWarnings(found.spec, service.spec),
     ...(service.specVersion === found.specVersion ? [] : rollbackWarnings(service)),
     ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),

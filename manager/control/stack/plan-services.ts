@@ -11,6 +11,7 @@ import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
+import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
@@ -20,6 +21,7 @@ import { omittedLogWarnings } from "../services/log-warnings.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { sortByDependencies, runsOnce } from "./order.ts";
+import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { resolveReferences } from "../services/references.ts";
 
@@ -38,18 +40,28 @@ export async function planServices(
   const { pruned = [], staying = [] } = Object.groupBy(others, ({ spec }) =>
     prune && belongsTo(spec, draft.stack) ? "pruned" : "staying",
   );
-  const claims = pruned.map((service) => ({ service, claimed: claimsOf(service.spec) }));
+  const claims = pruned.map((service) => ({
+    service,
+    claimed: claimsOf(service.spec),
+    theirs: currentWrites(draft.real, service),
+  }));
+  const otherWrites = staying.flatMap((service) => currentWrites(draft.real, service));
   const positions = new Map<string, number>();
   const remove = ({ id, spec: { name } }: NormalizedService, action: Action, after: readonly number[]): number => {
     const position = positions.get(name) ?? draft.add({ kind, action, name, objectId: id, after });
     positions.set(name, position);
     return position;
   };
-  await draft.map(changes, titleOf, (change) => {
+  await draft.map(withHandovers(draft, changes), titleOf, (change) => {
+    checkOtherWriters(draft, change, otherWrites);
     const after = change.after.flatMap((name) => positions.get(name) ?? []);
     const had = claimsOf(change.before?.spec);
     const wanted = [...claimsOf(change.spec)].filter((claim) => !had.has(claim));
-    const conflicting = claims.filter(({ claimed }) => wanted.some((claim) => claimed.has(claim)));
+    const ours = addedWrites(change);
+    const conflicting = claims.filter(
+      ({ claimed, theirs }) =>
+        wanted.some((claim) => claimed.has(claim)) || overlapsOf(draft.real, { ours, theirs }).length > 0,
+    );
     const removals = conflicting.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
     positions.set(change.spec.name, addChange(draft, change, [...after, ...removals]));
   });

@@ -22,6 +22,7 @@ import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
 import { isNotApplied } from "../../store/not-applied.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import type { ServiceDeps } from "../services/services.ts";
@@ -139,19 +140,22 @@ function leaveToCaller(error: unknown): never {
   throw isNotApplied(error) ? new SwarmError("Unavailable", errorText(error)) : error;
 }
 
-function defaultTimeoutMs({ steps, view }: Draft): number {
+function defaultTimeoutMs({ real, steps, view }: Draft): number {
   const times = steps.map(({ step }) => {
     if (step.service === undefined) return 0;
     const spec = normalizeServiceSpec(step.service);
     const { healthcheck, stopGraceMs = 0 } = spec.task.container;
     const startMs = healthcheck?.startPeriodMs ?? 0;
     if (step.action === Action.CREATE) return startMs;
-    const { parallelism, delayMs } = updatePlanOf(spec.update);
+    const { parallelism, delayMs, monitorMs } = updatePlanOf(spec.update);
     const current = view.services.get(step.objectId);
     const replicas = replicasOf(withScaledCount(spec, current?.spec));
     const batches = Math.max(1, Math.ceil((replicas ?? view.nodes.count()) / parallelism));
     const drainMs = current === undefined ? 0 : routedDrainMs({ spec, previousSpec: current.spec });
-    return batches * (drainMs + stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
+    // The second half of the tasks, and a service that takes over this one's data, each wait for a monitoring period.
+    const handsOver = without(writesOf(real.services.get(step.objectId)?.spec), writesOf(spec)).length > 0;
+    const monitoredMs = (Number(batches > 1) + Number(handsOver)) * monitorMs;
+    return monitoredMs + batches * (drainMs + stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
   });
   return Math.min(
     TIMEOUT_MAX_MS,

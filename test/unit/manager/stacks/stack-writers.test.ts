@@ -1,0 +1,144 @@
+// Tests that neither a deploy nor its rollback gives a volume a second writer, and that deliberate sharing works.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
+import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { secondWriter } from "../../../sim/updates/writer-checks.ts";
+import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { StackCluster } from "../../../support/stack-cluster.ts";
+
+const { COMPLETE, ROLLED_BACK } = DeploymentState;
+const DATA = { type: Mount_Type.VOLUME, source: "data", target: "/data" };
+
+function service(
+  name: string,
+  mount?: Partial<Mount>,
+  { image = "good:1", after = "", node = "n1", replicas = 1 } = {},
+): StackService {
+  return StackService.create({
+    dependsOn: after === "" ? [] : [{ service: after }],
+    spec: {
+      name,
+      labels: { [STACK_LABEL]: "shop" },
+      mode: { $case: "replicated", value: { replicas } },
+      update: { failureAction: UpdateConfig_FailureAction.ROLLBACK },
+      task: {
+        container: { image, mounts: mount === undefined ? [] : [mount] },
+        placement: { constraints: [`node.id==${node}`] },
+      },
+    },
+  });
+}
+
+const stack = (...services: StackService[]): StackSpec => ({ ...StackSpec.create({ name: "shop" }), services });
+
+/** Tasks take three seconds to stop, and any second writer fails the test. */
+async function deployed(...services: StackService[]): Promise<StackCluster> {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const { fate } = fake;
+  await cluster.deploy(stack(...services));
+  fake.fate = (task) =>
+    task.desiredState > TaskState.RUNNING && fake.nowMs < task.meta.updatedAtMs + 3_000
+      ? task.status.state
+      : fate(task);
+  fake.afterRun = (view) =>
+    assert.equal(
+      secondWriter(view, ({ status }) => status.state),
+      undefined,
+    );
+  return cluster;
+}
+
+test("a rename is rejected without --prune, also in a plan, and works with it", async () => {
+  for (const [mount, replicas] of [
+    [DATA, 1],
+    [{ ...DATA, source: "data-{{.Task.Slot}}" }, 2],
+    [{ ...DATA, type: Mount_Type.BIND, source: "/srv" }, 1],
+  ] as const) {
+    const cluster = await deployed(service("db", mount, { replicas }));
+    const renamed = stack(service("database", mount, { replicas, image: "good:2" }));
+    const { version } = cluster.fake.view;
+    for (const dryRun of [true, false])
+      await assert.rejects(
+        cluster.send(renamed, { dryRun }),
+        refusal("FailedPrecondition", /^service database: service db also writes to .* --prune/),
+      );
+    assert.equal(cluster.fake.view.version, version);
+    assert.equal((await cluster.deploy(renamed, { prune: true })).state, COMPLETE);
+  }
+});
+
+test("deliberate sharing and separate data are accepted, with a warning if the file hides a writer", async () => {
+  const db = service("db", DATA);
+  for (const [before, after, isWarned] of [
+    [[db], [db, service("b", DATA)], false],
+    [[db], [service("b", { ...DATA, readOnly: true })], false],
+    [[db], [service("b", { ...DATA, volumeShared: true })], false],
+    [[db], [service("b", DATA, { node: "n2" })], false],
+    [[service("db", DATA, { replicas: 0 })], [service("b", DATA)], false],
+    [[service("db", DATA, { replicas: 2 })], [service("b", DATA, { replicas: 2 })], false],
+    [[service("db", { ...DATA, volumeSubpath: "a" })], [service("b", { ...DATA, volumeSubpath: "ab" })], false],
+    [[db], [service("b", { ...DATA, target: "/source" }, { image: "backup:1" })], true],
+    [[db, service("b", DATA)], [service("b", DATA, { image: "good:2" })], true],
+  ] as const) {
+    const { warnings } = await (await deployed(...before)).send(stack(...after));
+    assert.equal(
+      warnings.some((warning) => warning.includes("service db also writes to volume data")),
+      isWarned,
+    );
+  }
+});
+
+test("a volume that is handed over has one writer, whichever service fails", async () => {
+  const [giver, taker] = [service("old"), service("new", DATA)];
+  const broken = service("broken", undefined, { image: "sick:1", after: "new" });
+  for (const existing of [[], [service("new")]])
+    for (const [file, state] of [
+      [stack(taker, giver), COMPLETE],
+      [stack(taker, service("old", DATA, { replicas: 0 })), COMPLETE],
+      [stack(taker, service("old", undefined, { image: "crash:1" })), ROLLED_BACK],
+      [stack(taker, giver, broken), ROLLED_BACK],
+      [stack(taker, broken), ROLLED_BACK],
+    ] as const) {
+      const cluster = await deployed(service("old", DATA), ...existing);
+      assert.equal((await cluster.deploy(file, { prune: true })).state, state);
+      const [task] = cluster.fake.running(cluster.service(state === COMPLETE ? "new" : "old").id);
+      assert.equal(task?.spec.container.mounts.length, 1);
+    }
+});
+
+test("a handover that has no safe order is rejected", async () => {
+  const other = { ...DATA, source: "other" };
+  const cluster = await deployed(service("a", DATA), service("b", other));
+  for (const file of [
+    stack(service("a", other), service("b", DATA)),
+    stack(service("a", undefined, { after: "b" }), service("b", DATA)),
+  ])
+    await assert.rejects(
+      cluster.send(file),
+      refusal("FailedPrecondition", /^service b takes over volume data from service a, which waits for it/),
+    );
+});
+
+test("a stack's service that is created or updated on its own gets a warning", async () => {
+  const cluster = await deployed(service("db", DATA), service("web"));
+  const { id, meta } = cluster.service("web");
+  const updated = await cluster.control.updateService(
+    { id, version: meta.version, spec: service("web", DATA).spec },
+    LOCAL,
+  );
+  const created = await cluster.control.createService(service("database", DATA), LOCAL);
+  for (const { warnings } of [updated, created]) assert.match(warnings.join(), /service db also writes to volume data/);
+});
+
+test("the default timeout includes the monitoring periods that a handover and a rolling update wait for", async () => {
+  const cluster = await deployed(service("old", DATA), service("web", undefined, { replicas: 2 }));
+  await cluster.send(
+    stack(service("old"), service("new", DATA), service("web", undefined, { replicas: 2, image: "good:2" })),
+  );
+  assert.equal(cluster.deployment.timeoutMs, 11 * 60_000 + 2 * 5_000);
+});
