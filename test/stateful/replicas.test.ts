@@ -1,6 +1,8 @@
 // Replicas and backups of PostgreSQL on btrfs, and a failover to a replica.
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { runProgram } from "../cluster/support/program.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
@@ -13,21 +15,32 @@ const database = await DatabaseLab.open("copied");
 const { ledger, machines } = database;
 const image = await deployPgbench(database);
 
-/** Waits for a replica that is newer than the call, and returns its node. */
-function nextReplica() {
-  const startMs = Date.now();
-  return machines.lab.until(
-    (view) => view.volumes(VOLUME).find(({ disk }) => (disk?.replicatedAtMs ?? 0) > startMs)?.hostname,
-  );
+async function must(...words: readonly string[]): Promise<void> {
+  const { code, stderr } = await runProgram(words);
+  assert.equal(code, 0, stderr);
+}
+
+/**
+ * The node deletes a received snapshot as soon as the next one is complete, so this takes a snapshot of it that the
+ * node leaves alone. Returns its path, or nothing if the listed one was already superseded.
+ */
+async function holdSnapshot(node: string): Promise<string | undefined> {
+  const paths = await machines.run(["volume", "snapshots", VOLUME, "--format", "{{.Path}}"], node);
+  const newest = paths.trim().split("\n").at(-1) ?? "";
+  assert.match(newest, /\/snapshots\/[^/]+\/data$/);
+  const held = join(newest, "../../../held");
+  const { code, stderr } = await runProgram(["btrfs", "subvolume", "snapshot", "-r", newest, held]);
+  assert.ok(code === 0 || !existsSync(newest), stderr);
+  return code === 0 ? held : undefined;
 }
 
 test("every replica under pgbench recovers", () =>
   checkCopies(database, image, async () => {
-    const node = await nextReplica();
-    const paths = await machines.run(["volume", "snapshots", VOLUME, "--format", "{{.Path}}"], node);
+    const node = await database.nextReplica();
+    const held = await eventually(() => holdSnapshot(node));
     return async (dir) => {
-      const { code, stderr } = await runProgram(["cp", "--archive", paths.trim().split("\n").at(-1) ?? "", dir]);
-      assert.equal(code, 0, stderr);
+      await must("cp", "--archive", held, dir);
+      await must("btrfs", "subvolume", "delete", held);
     };
   }));
 
@@ -41,7 +54,7 @@ test("a failover keeps every replicated row, and the returning node keeps its co
   ledger.start();
   await ledger.untilWritable();
   await ledger.stop();
-  const replica = await nextReplica();
+  const replica = await database.nextReplica();
   await machines.powerOff([node]);
   await machines.untilDown(node);
   await machines.run(["volume", "failover", VOLUME, "--force"]);
@@ -55,7 +68,7 @@ test("a failover keeps every replicated row, and the returning node keeps its co
     const { stdout } = await machines.attempt(["volume", "snapshots", VOLUME, "--format", "{{.Kind}}"], node);
     return /^kept$/m.test(stdout) || undefined;
   });
-  assert.notEqual(await nextReplica(), replica);
+  assert.notEqual(await database.nextReplica(), replica);
   assert.deepEqual(await database.task(), task);
   await ledger.verify();
   await ledger.amcheck();

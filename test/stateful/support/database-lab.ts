@@ -105,6 +105,14 @@ export class DatabaseLab {
     });
   }
 
+  /** Waits for a replica that is newer than the call, and returns its node. */
+  nextReplica(): Promise<string> {
+    const startMs = Date.now();
+    return this.machines.lab.until(
+      (view) => view.volumes(VOLUME).find(({ disk }) => (disk?.replicatedAtMs ?? 0) > startMs)?.hostname,
+    );
+  }
+
   /** Waits for the task that replaces `former`. */
   successor(former: DatabaseTask): Promise<DatabaseTask> {
     return this.task(({ id }) => id !== former.id);
