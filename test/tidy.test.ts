@@ -271,7 +271,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/lab, deploy/cli/doctor and the demo image",
     files: /^deploy\/(lab|cli\/(lab|doctor)|packaging\/demo-image)\//,
-    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|version|config-file))/,
+    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|version|config-file|packaging\/sbom))/,
     packages: /^(node:|commander)/,
   },
   {
@@ -327,7 +327,7 @@ const LAYERS: readonly Layer[] = [
  * imported by a test does not count.
  */
 const PROGRAMS =
-  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/(command|daemon|dashboard)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|haproxy\/main|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/(command|daemon|dashboard|scan)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|haproxy\/main|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|(sim|fuzz)\/main\.ts|volumes\/support\/killed-node\.ts|security\/support\/call-with-identity\.ts)$/;
 

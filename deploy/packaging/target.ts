@@ -1,11 +1,11 @@
 // The files of a build that depend on the CPU architecture, and how they are added to a bundle.
 
-import { cpSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { buildDemoImage } from "./demo-image/build.ts";
 import { type LicenseNotice, debianLicenses } from "./demo-image/debian-licenses.ts";
-import { LICENSES_FILE_NAME, licensesOfBundle } from "./package/licenses.ts";
+import { licensesOfBundle, writeNotices } from "./package/licenses.ts";
 
 export const ROOT: string = join(import.meta.dirname, "../..");
 
@@ -34,7 +34,7 @@ export function hostTarget(): Target {
   };
 }
 
-/** Writes koffi, the native binaries, the demo image and the licenses to `dist`, replacing those of another target. */
+/** Writes koffi, the native binaries, the demo image and the notices to `dist`, replacing those of another target. */
 export async function addTargetFiles(dist: string, target: Target): Promise<void> {
   const { architecture, binaries, busybox, cpu, licenses, modules } = target;
   const library = `@koromix/koffi-linux-${cpu}`;
@@ -46,7 +46,7 @@ export async function addTargetFiles(dist: string, target: Target): Promise<void
     cpSync(join(binaries, name), join(dist, "build", name));
   const httpdPath = join(binaries, "httpd");
   await buildDemoImage({ outDir: dist, busyboxPath: busybox, httpdPath, architecture, licenses });
-  writeFileSync(join(dist, LICENSES_FILE_NAME), licensesOfBundle(dist, licenses));
+  writeNotices(dist, [...licensesOfBundle(dist), ...licenses], "tsswarm");
 }
 
 /** koffi's sources are left out, and so is its musl build, because the pinned Node uses glibc. */

@@ -8,9 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { readSbom } from "../../deploy/packaging/sbom.ts";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
 import { checkPackagedHaproxy } from "../http/support/packaged-haproxy.ts";
 import { DASHBOARD_PACKAGES, checkServesPage } from "../support/packaged-dashboard.ts";
+import { assertValidSbom } from "./support/cyclonedx.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
 const PACK_MS_MAX = 280_000;
@@ -74,6 +76,25 @@ test("both packages have an HAProxy that needs nothing from the host, and surviv
   await must(["sh", "-c", 'dpkg-deb --extract "$0"/tsswarm_*.deb "$1"', folder, deb]);
   for (const prefix of [join(archive.replace(/\.tar\.gz$/, ""), "files/usr/local"), join(deb, "usr")])
     await checkPackagedHaproxy(t, prefix);
+});
+
+test("each package has a valid bill of materials, with the versions that it ships", async () => {
+  const debs = join(folder, "deb-sbom");
+  await must(["sh", "-ec", 'for deb in "$0"/*.deb; do dpkg-deb --extract "$deb" "$1"; done', folder, debs]);
+  const programs = join(debs, "usr/lib/tsswarm");
+  const path = join(programs, "sbom.cdx.json");
+  const inArchive = join(archive.replace(/\.tar\.gz$/, ""), "files/usr/local/lib/tsswarm/sbom.cdx.json");
+  assertValidSbom([path, inArchive, join(debs, "usr/share/doc/tsswarm-docker/sbom.cdx.json")], folder);
+  const components = readSbom(path);
+  assert.deepEqual(readSbom(inArchive), components);
+
+  const named = (name: string) => components.find((each) => each.name === name);
+  const node = await must([join(programs, `node_modules/node-linux-${process.arch}/bin/node`), "--version"]);
+  assert.equal(named("node")?.cpe, `cpe:2.3:a:nodejs:node.js:${node.trim().slice(1)}:*:*:*:*:*:*:*`);
+  assert.equal(named("haproxy")?.version, (await must([join(programs, "haproxy/haproxy"), "-v"])).split(" ")[2]);
+  for (const name of ["haproxy", "openssl", "lua5.4"]) assert.match(named(name)?.purl ?? name, /distro=debian-13$/);
+  assert.match(named("busybox")?.purl ?? "", /^pkg:deb\/debian\/busybox@1%3A.*distro=debian-\d+$/);
+  assert.match(named("@grpc/grpc-js")?.purl ?? "", /^pkg:npm\/%40grpc\/grpc-js@\d/);
 });
 
 test("the archive can replace the Debian package, and a purge leaves the archive's files alone", async () => {

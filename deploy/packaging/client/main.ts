@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { VERSION } from "../../version.ts";
 import { DASHBOARD_DIR, bundleDashboard } from "../dashboard.ts";
-import { LICENSES_FILE_NAME, licensesOfSources } from "../package/licenses.ts";
+import { licensesOfSources, writeNotices } from "../package/licenses.ts";
 import { ROOT } from "../target.ts";
 import { bundleClient } from "./bundle.ts";
 import { API, writeDeclarations } from "./declarations.ts";
@@ -32,7 +32,7 @@ async function writePackage(dir: string, work: string): Promise<void> {
   writeFileSync(index, sources.map((path) => `export * from ${path};\n`).join(""));
   const inputs = await bundleClient({ root: ROOT, index, out: join(dir, "lib") });
   const pageInputs = await bundleDashboard(join(dir, "lib", DASHBOARD_DIR));
-  writeFileSync(join(dir, LICENSES_FILE_NAME), licensesOfSources([...inputs, ...pageInputs]));
+  writeNotices(dir, licensesOfSources([...inputs, ...pageInputs]), MANIFEST.name);
   writeFileSync(join(dir, "package.json"), `${JSON.stringify(MANIFEST, undefined, 2)}\n`);
   copyFileSync(join(ROOT, "LICENSE"), join(dir, "LICENSE"));
   copyFileSync(join(import.meta.dirname, "package-readme.md"), join(dir, "README.md"));

@@ -3,11 +3,15 @@
 
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { parseEnv } from "node:util";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { type Component, debianComponent } from "../sbom.ts";
 
 export interface LicenseNotice {
   readonly name: string;
   readonly texts: readonly string[];
+  /** The entries in the bill of materials for the software that the notice covers. */
+  readonly components: readonly Component[];
 }
 
 interface DebianPackage {
@@ -53,24 +57,31 @@ function licenseOf(from: DebianPackage, content: Content): LicenseNotice {
       "NotFound",
       `license file ${missing} is missing and must ship with the binaries: install the Debian package ${name} with its documentation`,
     );
+  const { ID = "debian", VERSION_ID = "unstable" } = parseEnv(readFileSync("/etc/os-release", "utf8"));
   return {
     name: `${name} (Debian)`,
+    components: debianComponents(from, `${ID}-${VERSION_ID}`),
     texts: [`${about}\n${sourceLocation(from)}`, ...paths.map((path) => readFileSync(path, "utf8").trim())],
   };
 }
 
 export function sourceLocation(from: DebianPackage): string {
-  const [source = "", version = ""] = sourceOf(from);
+  const [[source = "", version = ""] = []] = sourcesOf(from);
   return `The source code is in the Debian source package ${source}, version ${version}: "apt-get source ${source}=${version}", or https://snapshot.debian.org/package/${source}/${version}/`;
 }
 
-/** Returns the name and version of the source package. */
-function sourceOf({ name, unpacked, builtFrom }: DebianPackage): readonly string[] {
+export function debianComponents(from: DebianPackage, distro: string): readonly Component[] {
+  return sourcesOf(from).map(([name = "", version = ""]) => debianComponent({ name, version, distro }));
+}
+
+/** Returns the name and version of the source package, and then of those that are statically linked into it. */
+function sourcesOf({ name, unpacked, builtFrom }: DebianPackage): readonly (readonly string[])[] {
   const format = "--showformat=${source:Package} ${source:Version}\n${Built-Using}";
   const [program, subject] = unpacked === undefined ? ["dpkg-query", name] : ["dpkg-deb", unpacked.deb];
   const [own = "", used = ""] = execFileSync(program, [format, "-W", subject], { encoding: "utf8" }).split("\n");
-  const original = [...used.matchAll(/(\S+) \(= (\S+)\)/g)].find(([, source]) => source === builtFrom);
-  return original?.slice(1) ?? own.split(" ");
+  const linked = [...used.matchAll(/(\S+) \(= (\S+)\)/g)].map((match) => match.slice(1));
+  const original = linked.find(([source]) => source === builtFrom);
+  return original === undefined ? [own.split(" "), ...linked] : [original];
 }
 
 /** Formats the licenses as one plain-text document. */

@@ -16,6 +16,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { formatLicenses } from "../demo-image/debian-licenses.ts";
 import { runTool } from "../package/downloads.ts";
 import { LICENSES_FILE_NAME } from "../package/licenses.ts";
+import { SBOM_FILE_NAME, formatSbom } from "../sbom.ts";
 import { ROOT } from "../target.ts";
 import { type UnpackedPackage, unpackWithLibraries } from "./debian-suite.ts";
 import { haproxyLicenses } from "./licenses.ts";
@@ -29,7 +30,7 @@ const LOADED_AT_RUN_TIME = ["libgcc_s.so.1"];
 /** Returns the directory of the bundle, which is cached. */
 export function haproxyBundle(architecture: string): string {
   const out = join(ROOT, "node_modules/.cache/tsswarm", `haproxy-${architecture}`);
-  const builtAtMs = statSync(join(out, "haproxy"), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const builtAtMs = statSync(join(out, SBOM_FILE_NAME), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   if (builtAtMs > Math.max(Date.now() - AGE_MS_MAX, statSync(WRAPPER).mtimeMs)) return out;
   mkdirSync(dirname(out), { recursive: true });
   const dir = mkdtempSync(`${out}.`);
@@ -65,7 +66,10 @@ function writeBundle(out: string, packages: readonly UnpackedPackage[]): void {
     if (name === loader) continue;
     for (const needed of neededBy(install(`usr/lib/*-linux-gnu/${name}`, `lib/${name}`))) libraries.add(needed);
   }
-  writeFileSync(join(out, LICENSES_FILE_NAME), formatLicenses(haproxyLicenses([...used], packages)));
+  const notices = haproxyLicenses([...used], packages);
+  const components = notices.flatMap((notice) => notice.components);
+  writeFileSync(join(out, LICENSES_FILE_NAME), formatLicenses(notices));
+  writeFileSync(join(out, SBOM_FILE_NAME), formatSbom("tsswarm-haproxy", components));
   copyFileSync(WRAPPER, join(out, "haproxy"));
   chmodSync(join(out, "haproxy"), 0o755);
 }

@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, readFileSync, readlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { type LicenseNotice, sourceLocation } from "../demo-image/debian-licenses.ts";
+import { type LicenseNotice, debianComponents, sourceLocation } from "../demo-image/debian-licenses.ts";
 import type { UnpackedPackage } from "./debian-suite.ts";
 
 const COMMON_LICENSES = "/usr/share/common-licenses";
@@ -16,11 +16,12 @@ export function haproxyLicenses(
 ): readonly LicenseNotice[] {
   const notices = used.map((from) => ({
     name: `${from.name} (Debian 13)`,
+    components: debianComponents({ name: from.name, unpacked: from }, "debian-13"),
     texts: [`${ABOUT}\n${sourceLocation({ name: from.name, unpacked: from })}`, copyrightOf(from, all)],
   }));
   const cited = notices.flatMap(({ texts }) => texts.join("\n").match(/(?<=common-licenses\/)[\w.-]*\w/g) ?? []);
   const common = [...new Set(cited)].sort().map((name) => join(COMMON_LICENSES, name));
-  return [...notices, ...common.map((path) => ({ name: path, texts: [read(path)] }))];
+  return [...notices, ...common.map((path) => ({ name: path, texts: [read(path)], components: [] }))];
 }
 
 function copyrightOf({ name, root }: UnpackedPackage, all: readonly UnpackedPackage[]): string {

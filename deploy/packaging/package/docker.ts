@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { VERSION } from "../../version.ts";
+import { SBOM_FILE_NAME, formatSbom } from "../sbom.ts";
 import { ROOT } from "../target.ts";
 import { MAINTAINER, writeMaintainerScripts } from "./debian.ts";
 import { writeFile } from "./tree.ts";
@@ -28,6 +29,7 @@ export function writeDockerTree(root: string): { readonly name: string } {
   writeFile(join(root, "usr/bin/docker"), readFileSync(join(import.meta.dirname, "docker/docker.sh"), "utf8"), 0o755);
   writeFile(join(root, "usr/lib/tmpfiles.d/tsswarm-docker.conf"), TMPFILES);
   writeFile(join(root, "usr/share/doc/tsswarm-docker/copyright"), readFileSync(join(ROOT, "LICENSE"), "utf8"));
+  writeFile(join(root, "usr/share/doc/tsswarm-docker", SBOM_FILE_NAME), formatSbom("tsswarm-docker", []));
   writeFile(join(root, "DEBIAN/control"), CONTROL);
   writeMaintainerScripts(root, "docker/debian");
   return { name: `tsswarm-docker_${VERSION}_all.deb` };

@@ -1,11 +1,12 @@
 // Collects the licenses of shipped third-party code: bundled npm packages, koffi, Node, and the Debian packages in the
 // static binaries and the demo image. A package without a license is an error.
 
-import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { DASHBOARD_DIR } from "../dashboard.ts";
 import { type LicenseNotice, formatLicenses } from "../demo-image/debian-licenses.ts";
+import { SBOM_FILE_NAME, formatSbom, npmComponent } from "../sbom.ts";
 
 /** The paths in source maps are relative to this directory, also in a copy of the bundle. */
 const BUILT_IN = join(import.meta.dirname, "../../../dist");
@@ -14,29 +15,26 @@ const LICENSE_FILE_PATTERN = /^(licen[cs]e|notice|copying|copyright)/i;
 /** This file ships next to the binaries, also in the npm package. */
 export const LICENSES_FILE_NAME = "THIRD-PARTY-LICENSES";
 
-/** Returns the licenses of everything in the bundle at `dist`. `debian` covers its static binaries. */
-export function licensesOfBundle(dist: string, debian: readonly LicenseNotice[]): string {
-  const sources = [".", DASHBOARD_DIR].flatMap((dir) => sourcesOf({ dist, dir }));
-  return formatAll([
-    ...bundledPackages(sources).map(({ dir, files }) => readLicense(dir, files)),
-    ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir, [])),
-    ...debian,
-  ]);
+/** Returns the licenses of the npm packages in the bundle at `dist`. */
+export function licensesOfBundle(dist: string): readonly LicenseNotice[] {
+  return [
+    ...licensesOfSources([".", DASHBOARD_DIR].flatMap((dir) => sourcesOf({ dist, dir }))),
+    ...unbundledPackages(join(dist, "node_modules")).map((dir) => readLicense(dir)),
+  ];
 }
 
 /** Returns the licenses of the npm packages that a bundle's source files belong to. */
-export function licensesOfSources(sources: readonly string[]): string {
-  return formatAll(bundledPackages(sources).map(({ dir, files }) => readLicense(dir, files)));
+export function licensesOfSources(sources: readonly string[]): readonly LicenseNotice[] {
+  return bundledPackages(sources).map(({ dir, files }) => readLicense(dir, files));
 }
 
-function formatAll(all: readonly LicenseNotice[]): string {
+/** Writes the licenses file and the bill of materials. */
+export function writeNotices(dir: string, all: readonly LicenseNotice[], packageName: string): void {
   const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
-  return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${formatLicenses(unique)}`;
-}
-
-/** Returns the license of a package that ships unbundled, such as Node in the archive and the Debian package. */
-export function licensesOfPackage(dir: string): string {
-  return formatLicenses([readLicense(dir, [])]);
+  const text = `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${formatLicenses(unique)}`;
+  const components = all.flatMap((notice) => notice.components);
+  writeFileSync(join(dir, LICENSES_FILE_NAME), text);
+  writeFileSync(join(dir, SBOM_FILE_NAME), formatSbom(packageName, components));
 }
 
 interface BundledPackage {
@@ -74,16 +72,20 @@ function unbundledPackages(dir: string): readonly string[] {
 }
 
 /** Reads a package's license files or, if it has none, the copyright headers of its source files. */
-function readLicense(dir: string, files: readonly string[]): LicenseNotice {
+export function readLicense(dir: string, files: readonly string[] = []): LicenseNotice {
   const about = JSON.parse(readFileSync(join(dir, "package.json"), "utf8")) as Readonly<Record<string, string>>;
-  const own = readdirSync(dir).filter((name) => LICENSE_FILE_PATTERN.test(name));
-  const texts = own.map((name) => readFileSync(join(dir, name), "utf8").trim());
+  const own = readdirSync(dir).filter((file) => LICENSE_FILE_PATTERN.test(file));
+  const texts = own.map((file) => readFileSync(join(dir, file), "utf8").trim());
   const notices = texts.length > 0 ? [] : [...new Set(files.filter((file) => existsSync(file)).map(noticeOf))];
-  const license = about["license"] ?? "";
+  const { name = basename(dir), version = "", license = "" } = about;
   const shown = [...texts, ...notices].filter((text) => text !== "");
   if (shown.length === 0 && license === "")
     throw new SwarmError("FailedPrecondition", `cannot ship ${dir}: it has no license information`);
-  return { name: `${about["name"] ?? basename(dir)} ${about["version"] ?? ""} (${license})`, texts: shown };
+  return {
+    name: `${name} ${version} (${license})`,
+    texts: shown,
+    components: [npmComponent({ name, version, license })],
+  };
 }
 
 function noticeOf(file: string): string {

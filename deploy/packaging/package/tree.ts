@@ -4,13 +4,15 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { SHELLS } from "../../cli/completion/scripts.ts";
+import { formatLicenses } from "../demo-image/debian-licenses.ts";
+import { SBOM_FILE_NAME, formatSbom, readSbom } from "../sbom.ts";
 import { ROOT, type Target } from "../target.ts";
-import { LICENSES_FILE_NAME, licensesOfPackage } from "./licenses.ts";
+import { LICENSES_FILE_NAME, readLicense } from "./licenses.ts";
 
 /** The installation directory in the units in deploy/. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
-/** Source maps are only for debugging. The licenses file is rewritten below to include Node's and HAProxy's. */
-const NOT_SHIPPED = new RegExp(`\\.map$|/${LICENSES_FILE_NAME}$`);
+/** Source maps are only for debugging. The other two are rewritten below to include Node and HAProxy. */
+const NOT_SHIPPED = new RegExp(`\\.map$|/${LICENSES_FILE_NAME}$|/${SBOM_FILE_NAME}$`);
 
 export interface Build {
   readonly target: Target;
@@ -46,12 +48,16 @@ export function writeInstallTree(root: string, paths: InstallPaths, { target, di
   copy(join(target.modules, node, "bin/node"), `node_modules/${node}/bin/node`);
   for (const script of ["may-remove.sh", "unmount-volumes.sh"])
     cpSync(join(import.meta.dirname, script), join(programs, script));
-  const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), licensesOfPackage(join(target.modules, node))];
+  const nodeLicense = readLicense(join(target.modules, node));
+  const components = [...readSbom(join(dist, SBOM_FILE_NAME)), ...nodeLicense.components];
+  const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), formatLicenses([nodeLicense])];
   if (haproxy !== undefined) {
     copy(haproxy, "haproxy");
+    components.push(...readSbom(join(haproxy, SBOM_FILE_NAME)));
     terms.push(readFileSync(join(haproxy, LICENSES_FILE_NAME), "utf8"));
   }
   writeFile(join(programs, LICENSES_FILE_NAME), terms.join("\n"));
+  writeFile(join(programs, SBOM_FILE_NAME), formatSbom("tsswarm", components));
   for (const name of ["tsswarm", "tsswarmd"]) {
     mkdirSync(join(root, paths.commands), { recursive: true });
     const program = relative(paths.commands, join(paths.programs, "deploy/bin", name));

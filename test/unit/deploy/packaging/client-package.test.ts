@@ -9,6 +9,7 @@ import { join, relative } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { readSbom } from "../../../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
@@ -93,7 +94,12 @@ test("the package has only scripts, types, the dashboard's page and licenses, an
     .filter((each) => each.isFile())
     .map(({ name, parentPath }) => relative(installed, join(parentPath, name)));
   const others = files.filter((path) => !/\.(c?js|d\.ts)$|^lib\/dashboard\/[\w-]+\.(html|css|svg)$/.test(path));
-  assert.deepEqual(others.sort(), ["LICENSE", "README.md", "THIRD-PARTY-LICENSES", "package.json"]);
+  assert.deepEqual(others.sort(), ["LICENSE", "README.md", "THIRD-PARTY-LICENSES", "package.json", "sbom.cdx.json"]);
+  const components = readSbom(join(installed, "sbom.cdx.json")).map(({ name }) => name);
+  assert.deepEqual(
+    components.filter((name) => ["commander", "koffi", "preact"].includes(name)),
+    ["commander", "preact"],
+  );
   for (const name of ["@grpc/grpc-js", "@bufbuild/protobuf", "commander", "yaml", ...DASHBOARD_PACKAGES])
     assert.match(read("THIRD-PARTY-LICENSES"), new RegExp(`^${name} \\d`, "m"));
   for (const path of files.filter((each) => each.startsWith("lib/"))) assert.doesNotMatch(read(path), /koffi/);

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { readSbom } from "../../../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/packaged-dashboard.ts";
 
@@ -82,6 +83,13 @@ test("the package and the demo image have the third-party licences, and the loca
       assert.match(text, part);
   for (const name of ["@grpc/grpc-js", "koffi", "commander", ...DASHBOARD_PACKAGES])
     assert.ok(terms.includes(`\n${name} `), name);
+});
+
+test("the bill of materials has what is bundled, also indirectly, and no build tools", () => {
+  const names = readSbom(installed("tsswarm/dist/sbom.cdx.json")).map(({ name }) => name);
+  for (const name of ["koffi", "commander", "axios", "busybox", "glibc", ...DASHBOARD_PACKAGES])
+    assert.ok(names.includes(name), name);
+  for (const name of ["esbuild", "typescript", "haproxy"]) assert.ok(!names.includes(name), name);
 });
 
 test("the package depends on the pinned Node and on nothing else", () => {
