@@ -146,10 +146,10 @@ const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
 
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
-  images: { dir: "buildx", name: "docker-buildx", version: "0.34.1" },
-  docker: { dir: "traefik", name: "traefik", version: "3.7.1" },
-  cluster: RCLONE,
-  volumes: RCLONE,
+  images: [{ dir: "buildx", name: "docker-buildx", version: "0.34.1" }],
+  docker: [{ dir: "traefik", name: "traefik", version: "3.7.1" }],
+  cluster: [RCLONE, { dir: "actionlint", name: "actionlint", version: "1.7.12" }],
+  volumes: [RCLONE],
 };
 
 /** The last line overrides flags inherited from an npm that runs "prepare": `npm pack --dry-run`, `npm install --global`. */
@@ -408,4 +408,4 @@ const isDevelopmentBuild = profile === "build" && isRoot && process.env.npm_life
 if (!ROOTLESS.includes(profile) || isDevelopmentBuild) await complete(unpackHaproxy());
 for (const name of TOOLS[profile] ?? []) await complete(unpackTools(name));
 if (profile === "http") await complete(run(join(ROOT, NODE), ["deploy/packaging/haproxy/main.ts"]));
-if (profile in CONDA) fetchFromConda(CONDA[profile]);
+for (const program of CONDA[profile] ?? []) fetchFromConda(program);

@@ -19,12 +19,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
+          # Tests build earlier releases from their commits.
+          fetch-depth: 0
           persist-credentials: false
-      # This Node only runs npm and the set-up script, which installs the pinned one.
-      - uses: actions/setup-node@v4
+      - uses: ./.github/actions/debian
         with:
-          node-version: 24
-      # The set-up script uses it to install the S3 server of the recovery test.
-      - uses: mamba-org/setup-micromamba@v2
-      # The tests create containers and network namespaces, so they need root.
-      - run: sudo env "PATH=$PATH" .ci/run
+          run: .ci/run
