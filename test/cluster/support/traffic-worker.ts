@@ -3,7 +3,6 @@
 // whose network it is in. A second argument sets the Host header.
 
 import { Resolver } from "node:dns/promises";
-import { get } from "node:http";
 import { isIP } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
@@ -14,7 +13,8 @@ const PAUSE_MS = 10;
 /** Long enough for a busy machine. A request that goes to no task is refused or never answered. */
 const REQUEST_MS_MAX = 10_000;
 
-const { hostname, port } = new URL(process.argv[2] ?? "");
+const { hostname, port, protocol } = new URL(process.argv[2] ?? "");
+const { get } = protocol === "https:" ? await import("node:https") : await import("node:http");
 const headers = process.argv[3] === undefined ? {} : { host: process.argv[3] };
 
 /** With a new resolver, so that no answer is cached. */

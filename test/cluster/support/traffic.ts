@@ -39,9 +39,17 @@ export class Traffic {
     return new Traffic(`/run/netns/${labNodePaths(lab.lab.name, node).netns}`, url);
   }
 
-  /** Requests a route at the node's own router. */
-  static toRoute(lab: TestLab, { host, node }: { readonly node: string; readonly host: string }): Traffic {
-    return new Traffic(`/run/netns/${labNodePaths(lab.lab.name, node).netns}`, `http://${lab.address(node)}/`, host);
+  /** Requests a route at the node's own router. For HTTPS, NODE_EXTRA_CA_CERTS must name the CA's file. */
+  static toRoute(
+    lab: TestLab,
+    { host, node }: { readonly node: string; readonly host: string },
+    scheme: "http" | "https" = "http",
+  ): Traffic {
+    return new Traffic(
+      `/run/netns/${labNodePaths(lab.lab.name, node).netns}`,
+      `${scheme}://${lab.address(node)}/`,
+      host,
+    );
   }
 
   static fromContainer(pid: number, url: string): Traffic {

@@ -13,6 +13,7 @@ export const STACK = "pg";
 export const SERVICE = "pg_db";
 
 export const VOLUME = "pg_data";
+export const REPLICATED = { size: "2G", replicas: 2, "replica-interval": "10s" };
 
 /** A sized volume is on btrfs, and so is one with a copy on a second node. */
 export type VolumeKind = "local" | "shared" | "sized" | "copied";
@@ -84,7 +85,7 @@ export class DatabaseLab {
       local: {},
       shared: { driver_opts: { type: "none", o: "bind", device: this.path("export") } },
       sized: { driver_opts: { size: "1G" } },
-      copied: { driver_opts: { size: "2G", replicas: 2, "replica-interval": "10s" } },
+      copied: { driver_opts: REPLICATED },
     }[this.kind];
     await writeFile(this.path("stack.yml"), stringify({ services: { db }, volumes: { data } }));
     return ["stack", "deploy", "--compose-file", this.path("stack.yml"), STACK];

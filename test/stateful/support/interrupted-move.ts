@@ -83,7 +83,7 @@ export async function interruptedMove(situation: Situation, phase: Phase, failur
     const outcome = await attemptMove(database, phase, failure);
     if (outcome !== undefined) return outcome;
   }
-  return assert.fail(`${ATTEMPTS_MAX} moves left phase ${Phase[phase]} before the failure`);
+  return assert.fail(`${ATTEMPTS_MAX} moves left phase ${phase} before the failure`);
 }
 
 /** Returns undefined if the phase ended before the daemons were suspended. */

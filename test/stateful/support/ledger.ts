@@ -84,6 +84,12 @@ export class Ledger {
     );
   }
 
+  /** Deletes every row, but still expects the acknowledged ones. */
+  async truncate(): Promise<void> {
+    const { code, stderr } = await runProgram([...this.#psql(), ...PSQL_FLAGS, "--command", "TRUNCATE ledger"]);
+    assert.equal(code, 0, stderr);
+  }
+
   amcheck(): Promise<void> {
     return amcheck(this.#lab, this.#nextAddress());
   }

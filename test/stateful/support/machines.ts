@@ -26,6 +26,7 @@ export class Machines {
   readonly #tsswarm: string;
   /** The cluster's managers when it was last healthy. */
   #managers: readonly string[];
+  #unlockKey: string | undefined;
 
   private constructor(lab: TestLab, tsswarm: string) {
     this.lab = lab;
@@ -79,7 +80,14 @@ export class Machines {
     await Promise.all(nodes.map((node) => this.lab.powerOff(node)));
   }
 
-  /** Connects the node and starts its daemon, unless that runs. */
+  /** Turns autolock on, or rotates its key. */
+  async newUnlockKey(): Promise<void> {
+    const words = this.#unlockKey === undefined ? ["update", "--autolock"] : ["unlock-key", "--rotate"];
+    const output = await this.run(["swarm", ...words]);
+    this.#unlockKey = /SWMKEY-\S+/.exec(output)?.[0] ?? assert.fail(output);
+  }
+
+  /** Connects the node, and starts and unlocks its daemon, unless that runs. */
   async start(node: string): Promise<void> {
     const { lab } = this.lab;
     if (daemonPid(lab, node) !== undefined) return;
@@ -87,6 +95,9 @@ export class Machines {
     const words = [this.#tsswarm, "lab", "start", "--name", lab.name, node];
     succeeded(words, await runProgram(words));
     await untilUp(lab, nodeOf(lab, node), bound());
+    if (this.#unlockKey === undefined || !this.#managers.includes(node)) return;
+    const unlock = [this.#tsswarm, "swarm", "unlock"];
+    succeeded(unlock, await this.lab.on(node, unlock, { input: this.#unlockKey }));
   }
 
   /** Waits for a leader other than `former`, and returns its name. */
@@ -154,7 +165,8 @@ function isReachable({ managerStatus }: NormalizedNode): boolean {
   return managerStatus?.leader === true || managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE;
 }
 
-function succeeded(words: readonly string[], ran: Ran): string {
+/** Returns the output of a command that must have succeeded. */
+export function succeeded(words: readonly string[], ran: Ran): string {
   assert.ok(ran.code === 0, `${words.join(" ")} exited with ${ran.code}:\n${ran.stdout}${ran.stderr}`);
   return ran.stdout;
 }

@@ -32,29 +32,46 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
 
 /** The default begins with a drain, at which release 0.2.0 loses rows on both kinds of volume. */
 const SEED = numberInEnv("TSSWARM_TEST_SEED") ?? 12;
-const COUNT = numberInEnv("TSSWARM_TEST_OPERATIONS", 1) ?? 50;
-const KINDS = process.env["TSSWARM_TEST_KINDS"]?.split(",") ?? Object.keys(OPERATIONS);
-for (const kind of KINDS)
-  assert.ok(kind in OPERATIONS, `TSSWARM_TEST_KINDS takes ${Object.keys(OPERATIONS).join(",")}, not "${kind}"`);
 
-export async function runScenario(database: DatabaseLab): Promise<void> {
+export interface Profile {
+  readonly operations: Readonly<Record<string, Operation>>;
+  /** The default number of operations. */
+  readonly count: number;
+  readonly deploy: (database: DatabaseLab) => Promise<void>;
+  /** Further checks after each operation. */
+  readonly check?: () => Promise<void>;
+}
+
+const DATABASE_ALONE: Profile = {
+  operations: OPERATIONS,
+  count: 50,
+  deploy: async (database) => database.deploy(await database.importImage()),
+};
+
+export async function runScenario(database: DatabaseLab, profile: Profile = DATABASE_ALONE): Promise<void> {
+  const { operations } = profile;
+  const count = numberInEnv("TSSWARM_TEST_OPERATIONS", 1) ?? profile.count;
+  const kinds = process.env["TSSWARM_TEST_KINDS"]?.split(",") ?? Object.keys(operations);
+  for (const kind of kinds)
+    assert.ok(kind in operations, `TSSWARM_TEST_KINDS takes ${Object.keys(operations).join(",")}, not "${kind}"`);
   const { ledger } = database;
   const random = seededRandom(SEED);
   try {
     await step(database, "first deploy", async () => {
-      await database.deploy(await database.importImage());
+      await profile.deploy(database);
       ledger.start();
     });
     let round: readonly string[] = [];
-    for (let number = 1; number <= COUNT; number += 1) {
+    for (let number = 1; number <= count; number += 1) {
       // Each round has every kind once.
-      if (round.length === 0) round = KINDS;
+      if (round.length === 0) round = kinds;
       const kind = pick(random, round);
       round = round.filter((other) => other !== kind);
       const choices = seededRandom(random.int(0, 2 ** 32));
-      await step(database, `operation ${number} of ${COUNT} (${kind})`, async () =>
-        OPERATIONS[kind]?.({ database, task: await database.task(), random: choices }),
-      );
+      await step(database, `operation ${number} of ${count} (${kind})`, async () => {
+        await operations[kind]?.({ database, task: await database.task(), random: choices });
+        await profile.check?.();
+      });
     }
     await step(database, "pg_amcheck", () => ledger.amcheck());
   } finally {
@@ -67,7 +84,11 @@ export async function step(database: DatabaseLab, title: string, action: () => P
   const { ledger, machines } = database;
   const startMs = performance.now();
   const failures: string[] = [];
-  const note = (error: unknown): void => void failures.unshift(errorText(error));
+  const note = (error: unknown): void => {
+    failures.unshift(errorText(error));
+    // The checks that follow can take minutes to time out.
+    console.log(`${title} failed: ${errorText(error)}`);
+  };
   await action().catch(note);
   // The rows are checked after a failed action too: a loss matters more than the way in which the action failed.
   await recover(database)
