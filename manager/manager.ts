@@ -25,6 +25,7 @@ import { encodeBackup } from "./backup/format.ts";
 import { encryptBackup } from "./backup/encryption.ts";
 import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./membership/bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
+import { outside } from "./certificates/outside.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
@@ -244,7 +245,7 @@ export class Manager implements GroupManager {
           ...deps,
           verifyImage: this.#options.verifyImage,
           alerts: this.alerts,
-          acmeHttp: this.#options.acmeHttp,
+          acme: outside(clock, this.#options.acmeHttp),
           repositories: this.#options.repositories,
           imageExporter: this.#options.imageExporter,
           advertiseAddr,

@@ -20,7 +20,6 @@ import { nodeCaHandlers } from "../ca/handlers.ts";
 import { driveRotations, prepareRotation } from "../ca/rotation.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
-import type { AcmeHttp } from "../certificates/acme.ts";
 import { CertificateIssuer } from "../certificates/issuer.ts";
 import { outside } from "../certificates/outside.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
@@ -60,7 +59,7 @@ export interface LeaderServicesOptions {
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly alerts?: Alerts | undefined;
-  readonly acmeHttp?: AcmeHttp | undefined;
+  readonly acme?: ReturnType<typeof outside> | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
@@ -203,7 +202,7 @@ export class LeaderServices {
     group.spawn((stop) => this.#imageNamer.record(stop));
     const issuer = new CertificateIssuer({
       ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },
-      ...outside(clock, this.#options.acmeHttp),
+      ...(this.#options.acme ?? outside(clock, undefined)),
     });
     group.spawn((stop) => issuer.run(stop));
     const { redis, history, imageExporter: exporter, repositories } = this.#options;

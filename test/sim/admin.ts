@@ -62,8 +62,27 @@ export class Admin {
     this.#wanted.add(machine);
   }
 
+  /** Does nothing if the group cannot spare the machine. */
   unwant(machine: Machine): void {
+    if (this.#wanted.size <= 1 || !this.isEnoughWithout(machine)) return;
+    this.#options.trace(`${machine.name} is to leave`);
     this.#wanted.delete(machine);
+  }
+
+  /** Whether the remaining disks still form a majority without this one, since a wiped disk never comes back. */
+  isEnoughWithout(machine: Machine, voterCount = 0): boolean {
+    const voters =
+      this.leader()
+        ?.log.members()
+        .filter((member) => !member.isLearner) ?? [];
+    const others = [...this.wanted].filter((each) => each !== machine);
+    const staying = voters.filter((voter) => others.some((each) => each.name === voter.nodeId));
+    const whole = staying.filter(
+      (voter) => voter.reachable && others.some((each) => each.isUp && each.raftId === voter.raftId),
+    );
+    const isWanted = this.wanted.has(machine) && voters.some((voter) => voter.nodeId === machine.name);
+    const least = voterCount > 0 ? Math.max(voterCount, staying.length + (isWanted ? 1 : 0)) : staying.length;
+    return whole.length > 0 && whole.length * 2 > least;
   }
 
   /** Reconciles the membership periodically until the simulation ends. */

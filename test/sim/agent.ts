@@ -44,6 +44,7 @@ export interface HostRecord {
 /** A worker's session with the leader. */
 export interface Connection {
   readonly manager: Running;
+  readonly dispatcher: Dispatcher;
   readonly handlers: Dispatcher["handlers"];
   readonly sessionId: string;
   readonly context: CallContext;
@@ -272,7 +273,13 @@ export class SimAgent {
 
   #call(session: Session, name: "follow" | "report"): void {
     const { dispatcher, id: sessionId, manager } = session;
-    const connection = { manager, handlers: dispatcher.handlers, sessionId, context: this.#context(session) };
+    const connection = {
+      manager,
+      dispatcher,
+      handlers: dispatcher.handlers,
+      sessionId,
+      context: this.#context(session),
+    };
     for (const hook of this.#options.hooks ?? [])
       if (hook[name] !== undefined) this.#ask(session, async () => hook[name]?.(connection));
   }

@@ -60,7 +60,7 @@ export class EventRecord {
     if (lines.length > 0) this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
   }
 
-  /** The credentials of services and the progress of jobs and replicas cause no events. */
+  /** Issuers, the credentials of services and the progress of jobs and replicas cause no events. */
   #isSilent({ action, object }: StoreChange): boolean {
     if (object?.$case === "registryCredential") {
       const { deploymentId, id, serviceId } = object.value;
@@ -75,7 +75,7 @@ export class EventRecord {
       outline = VolumeCopy.encode({ ...object.value, meta: undefined, disk: refreshed })
         .finish()
         .join();
-    } else return false;
+    } else return object?.$case === "issuer";
     const isSame = this.#outlines.get(object.value.id) === outline;
     this.#outlines.set(object.value.id, outline);
     const hasProgress = object.$case === "volumeJob" || (object.value.disk?.replicatedAtMs ?? 0) > 0;
@@ -105,7 +105,7 @@ export class EventRecord {
       isInGap = told === undefined;
       if (told === undefined) continue;
       const toldLines = told
-        .filter(({ action, type }) => type !== "update" && action !== "volume_warning")
+        .filter(({ action, type }) => type !== "update" && type !== "autoscale" && action !== "volume_warning")
         .map(lineOf)
         .join("; ");
       if (toldLines !== lines) return `"${toldLines}" for entry ${index}, which is "${lines}"`;

@@ -7,7 +7,7 @@ import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts"
 import type { Source } from "../../manager/history/fetcher.ts";
 import { HistoryStore } from "../../manager/history/history-store.ts";
 import type { History } from "../../manager/history/types.ts";
-import { LeaderServices } from "../../manager/leader/services.ts";
+import { LeaderServices, type LeaderServicesOptions } from "../../manager/leader/services.ts";
 import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import type { Proposer, ReplayTarget } from "../../manager/store/proposer.ts";
@@ -19,6 +19,7 @@ import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
+import type { DiskLock } from "../../proto/model/autolock/disk-lock.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import { type Loss, SimDisk } from "../support/sim-disk.ts";
 import type { Checks, Watched } from "./checks.ts";
@@ -48,6 +49,25 @@ export interface MachineWorld {
   /** Returns the host probe for a manager's daemon. */
   readonly probeHost: (process: SimProcess) => HostProbe;
   readonly repositories?: ((clock: Clock) => Repositories) | undefined;
+  readonly hooks: readonly ManagerHooks[];
+}
+
+/** What a workload adds to every manager's daemon. */
+export interface ManagerHooks {
+  /** Runs before the log is opened. */
+  readonly unlock?: (daemon: Pick<Daemon, "dir" | "disk" | "process">, signal: AbortSignal) => Promise<DiskLock>;
+  /** Runs until the manager stops or is removed. */
+  readonly run?: (daemon: Daemon, signal: AbortSignal) => Promise<void>;
+  readonly acme?: (clock: Clock) => LeaderServicesOptions["acme"];
+}
+
+export interface Daemon {
+  readonly process: SimProcess;
+  readonly disk: SlowDisk;
+  readonly dir: string;
+  readonly lock: DiskLock | undefined;
+  readonly logger: Logger;
+  readonly running: Running;
 }
 
 /** A running manager. */
@@ -147,11 +167,12 @@ export class Machine {
 
   async #live(life: { readonly process: SimProcess; readonly signal: AbortSignal }): Promise<void> {
     const { process, signal } = life;
-    const { checks, network, logger, snapshotEvery } = this.#world;
+    const { checks, hooks, network, logger, snapshotEvery } = this.#world;
     const random = seededRandom(this.#random.int(0, 2 ** 31));
     const log = logger(this.name, process);
     const disk = this.#slowDisk(process, random);
-    const storage = await this.#storage({ disk, process, random, logger: log, signal });
+    const lock = await hooks.find(({ unlock }) => unlock)?.unlock?.({ dir: DIR, disk, process }, signal);
+    const storage = await this.#storage({ disk, lock, process, random, logger: log, signal });
     if (storage === undefined) {
       // It joined but has received nothing yet, so it joins again with a new id.
       this.wipe();
@@ -163,6 +184,7 @@ export class Machine {
     const historyStore = await HistoryStore.open({
       disk,
       dir: DIR,
+      lock,
       clock: process.clock,
       random,
       logger: log,
@@ -216,6 +238,18 @@ export class Machine {
     group.spawn((stop) => replicated.run(stop));
     group.spawn((stop) => historyStore.run(sources, stop));
     group.spawn((stop) => this.#lead(running, { random, logger: log, stop }));
+    if (hooks.length > 0)
+      group.spawn((stop) => this.#runHooks({ process, disk, dir: DIR, lock, logger: log, running }, stop));
+    await group.join();
+  }
+
+  async #runHooks(daemon: Daemon, signal: AbortSignal): Promise<void> {
+    const { log } = daemon.running;
+    const group = new Group(signal);
+    for (const { run } of this.#world.hooks) if (run !== undefined) group.spawn((stop) => run(daemon, stop));
+    log.subscribe(() => {
+      if (log.isRemoved) group.stop();
+    });
     await group.join();
   }
 
@@ -237,14 +271,15 @@ export class Machine {
   /** Returns undefined if the log is empty. */
   async #storage(life: {
     readonly disk: SlowDisk;
+    readonly lock: DiskLock | undefined;
     readonly process: SimProcess;
     readonly random: Random;
     readonly logger: Logger;
     readonly signal: AbortSignal;
   }): Promise<RaftStorage | undefined> {
-    const { disk, process, random, logger, signal } = life;
+    const { disk, lock, process, random, logger, signal } = life;
     const { clusterId, segmentBytes, keptEntries, checks, fill } = this.#world;
-    const options = { disk, dir: DIR, random, logger, segmentBytes, keptEntries };
+    const options = { disk, dir: DIR, lock, random, logger, segmentBytes, keptEntries };
     const found = await RaftStorage.open(options, signal);
     const self = { nodeId: this.name, addr: this.addr };
     if (this.isFirst) {
@@ -328,6 +363,7 @@ export class Machine {
           probe,
           probeHost,
           repositories: this.#world.repositories?.(clock),
+          acme: this.#world.hooks.find(({ acme }) => acme)?.acme?.(clock),
         });
         running.leading = leading;
         const work = leading.run();

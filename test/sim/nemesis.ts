@@ -170,10 +170,7 @@ export class Nemesis {
         if (this.#mayWipe(machine)) machine.wipe();
         break;
       case "leave":
-        if (admin.wanted.size > 1 && this.#isEnoughWithout(machine)) {
-          trace(`${machine.name} is to leave`);
-          admin.unwant(machine);
-        }
+        admin.unwant(machine);
         break;
       case "join":
         admin.want(machine);
@@ -183,25 +180,9 @@ export class Nemesis {
   #mayWipe(machine: Machine): boolean {
     const leader = this.#options.admin.leader();
     const voters = leader?.log.members().filter((member) => !member.isLearner) ?? [];
-    return leader?.name !== machine.name && voters.length > 2 && this.#isEnoughWithout(machine, voters.length);
-  }
-
-  /** Whether the remaining disks still form a majority without this one, since a wiped disk never comes back. */
-  #isEnoughWithout(machine: Machine, voterCount = 0): boolean {
-    const { admin } = this.#options;
-    const voters =
-      admin
-        .leader()
-        ?.log.members()
-        .filter((member) => !member.isLearner) ?? [];
-    const others = [...admin.wanted].filter((each) => each !== machine);
-    const staying = voters.filter((voter) => others.some((each) => each.name === voter.nodeId));
-    const whole = staying.filter(
-      (voter) => voter.reachable && others.some((each) => each.isUp && each.raftId === voter.raftId),
+    return (
+      leader?.name !== machine.name && voters.length > 2 && this.#options.admin.isEnoughWithout(machine, voters.length)
     );
-    const isWanted = admin.wanted.has(machine) && voters.some((voter) => voter.nodeId === machine.name);
-    const least = voterCount > 0 ? Math.max(voterCount, staying.length + (isWanted ? 1 : 0)) : staying.length;
-    return whole.length > 0 && whole.length * 2 > least;
   }
 
   #stop(machine: Machine, loss: Loss): void {

@@ -17,6 +17,7 @@ import { canonicalState } from "./canonical-state.ts";
 import { Checks } from "./checks.ts";
 import { CLIENT_TIMEOUT_MS, startClient } from "./client.ts";
 import { Machine, type Running } from "./machine.ts";
+import { withSeededCrypto } from "./mixed/control/seeded-crypto.ts";
 import { CALM, Nemesis } from "./nemesis.ts";
 import { Users } from "./users.ts";
 import { Network, type NetworkState } from "./network.ts";
@@ -41,6 +42,7 @@ const UPDATES_MS = 240_000;
 const AWAY_MAX_MS = 25_000;
 /** The cluster is settled after this long without changes. It exceeds every pass delay and update progress deadline. */
 const QUIET_MS = 15_000;
+const RETRY_MS = 130_000;
 
 export interface Outcome {
   /** Undefined if all checks passed. */
@@ -69,7 +71,8 @@ export interface SimulationOptions {
 }
 
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
-  return new Simulation(options).run();
+  const run = (): Promise<Outcome> => new Simulation(options).run();
+  return options.workload === "mixed" ? withSeededCrypto(options.seed, run) : run();
 }
 
 class Simulation {
@@ -290,7 +293,10 @@ class Simulation {
         version = leader?.store.version ?? -1;
         sinceMs = this.#scheduler.nowMs;
       }
-      return this.#scheduler.nowMs - sinceMs > QUIET_MS;
+      const quietMs = this.#scheduler.nowMs - sinceMs;
+      return (
+        quietMs > QUIET_MS && (quietMs > RETRY_MS || !(leader && this.#workload.isRetrying?.(leader.store.view())))
+      );
     });
     this.#checks.check(isAtRest, () => `the cluster does not come to rest within ${REST_MS} ms: ${this.#describe()}`);
     const view = this.#admin.leader()?.store.view();
@@ -389,6 +395,7 @@ class Simulation {
       },
       onWrite: (store: Store) => this.#onWrite(store),
       repositories: this.#workload.repositories,
+      hooks: this.#workload.managerHooks ?? [],
       probeHost:
         ({ clock }: SimProcess): HostProbe =>
         async (addr, { timeoutMs, signal }) => {

@@ -11,7 +11,7 @@ import type { AgentHooks, HostRecord, SimAgent } from "./agent.ts";
 import type { NodeJobs } from "./backups/node-jobs.ts";
 import { backupsWorkload } from "./backups/workload.ts";
 import { Hosts } from "./hosts.ts";
-import type { Machine, Running } from "./machine.ts";
+import type { Machine, ManagerHooks, Running } from "./machine.ts";
 import { mixedWorkload } from "./mixed/workload.ts";
 import { Operators } from "./operators.ts";
 import type { Users } from "./users.ts";
@@ -43,6 +43,7 @@ export interface Workload {
   readonly repositories?: (clock: Clock) => Repositories;
   /** Wraps each manager's logger. */
   readonly logger?: (logger: Logger) => Logger;
+  readonly managerHooks?: readonly ManagerHooks[];
   /** Adds to the cluster's initial state. */
   readonly fill?: (store: Store) => Promise<void>;
   readonly disturb?: (agents: readonly SimAgent[]) => void;
@@ -53,6 +54,8 @@ export interface Workload {
   readonly isOver?: (view: ReadTx | undefined) => boolean;
   /** Called after the faults to remove anything that would keep the cluster from settling. */
   readonly repair: (store: Store) => Promise<void>;
+  /** Whether a quiet cluster may be in a long backoff, and gets more time to settle. */
+  readonly isRetrying?: (view: ReadTx) => boolean;
   /** Returns what is wrong with the settled cluster, or undefined. */
   readonly restProblem?: (view: ReadTx) => string | undefined;
   /** How often each situation that the checks cover has occurred. */

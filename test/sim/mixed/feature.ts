@@ -6,7 +6,7 @@ import type { ReadTx } from "../../../manager/store/tx.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { AgentHooks } from "../agent.ts";
 import type { BackupWorld } from "../backups/world.ts";
-import type { Running } from "../machine.ts";
+import type { ManagerHooks, Running } from "../machine.ts";
 import type { Containers, Moment } from "../updates/containers.ts";
 import type { Workload } from "../workload.ts";
 import type { WriteChecks } from "./write-checks.ts";
@@ -26,7 +26,7 @@ export interface Leader {
 /** Throws a SwarmError if it is rejected or its outcome is unknown, and never settles if the leader is killed. */
 export type Command = (leader: Leader) => Promise<unknown>;
 
-export interface Feature extends Pick<Workload, "disturb" | "fill" | "restProblem" | "situations"> {
+export interface Feature extends Pick<Workload, "disturb" | "fill" | "isRetrying" | "restProblem" | "situations"> {
   /** One of them runs when it is the feature's turn. List a command twice to run it more often. */
   readonly commands?: readonly Command[];
   /** Runs about every two seconds during the faults, for commands that depend on the state. */
@@ -35,6 +35,9 @@ export interface Feature extends Pick<Workload, "disturb" | "fill" | "restProble
   readonly configure?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
   /** Creates the feature's part of a worker. */
   readonly agent?: (nodeId: string) => AgentHooks;
+  readonly manager?: ManagerHooks;
+  /** Called with the older state that a state restore has put in the place of the last commit. */
+  readonly restored?: (view: ReadTx) => void;
   /** Checks a commit, once, on the first manager to apply it. */
   readonly look?: (view: ReadTx) => void;
   /** Does what an operator must do after the faults. It is repeated if it throws a SwarmError. */

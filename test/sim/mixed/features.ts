@@ -1,6 +1,7 @@
 // The features of the mixed workload.
 
 import { backups } from "./backups.ts";
+import { controlFeatures } from "./control/features.ts";
 import { deploys } from "./deploys.ts";
 import { drains } from "./drains.ts";
 import { failovers } from "./failovers.ts";
@@ -12,6 +13,7 @@ import { upkeep } from "./upkeep.ts";
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
     ...[drains, moves, failovers, backups, updates, upkeep].map((create) => create(world)),
+    ...controlFeatures(world),
     // Last, because its repair deploys to the repaired cluster.
     deploys(world, (spec) => features.reduce((result, { configure }) => configure?.(result) ?? result, spec)),
   ];

@@ -48,6 +48,8 @@ export function mixedWorkload(deps: WorkloadDeps): Workload {
     repositories: (clock) => world.repository.client(clock),
     logger: (logger) => passes.watch(logger),
     agentHooks: (nodeId) => features.flatMap(({ agent }) => agent?.(nodeId) ?? []),
+    managerHooks: features.flatMap(({ manager }) => manager ?? []),
+    isRetrying: (view) => features.some(({ isRetrying }) => isRetrying?.(view)),
     fill: async (store) => {
       await Operators.createCluster(store, clusterId);
       for (const { fill } of features) await fill?.(store);

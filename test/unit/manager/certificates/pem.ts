@@ -18,6 +18,8 @@ export interface Subject {
   readonly fromMs?: number;
   readonly untilMs?: number;
   readonly isCa?: boolean;
+  /** Random by default. */
+  readonly serialNumber?: string;
 }
 
 let root: Promise<SigningRoot> | undefined;
@@ -32,6 +34,7 @@ export async function sign(issuer: SigningRoot, subject: Subject & { readonly pu
   const alternatives = new x509.SubjectAlternativeNameExtension(names.map((value) => ({ type: "dns", value })));
   const certificate = await x509.X509CertificateGenerator.create(
     {
+      serialNumber: subject.serialNumber ?? "",
       subject: `CN=${commonName}`,
       issuer: new x509.X509Certificate(issuer.certPem).subjectName,
       notBefore: new Date(fromMs),

@@ -1,0 +1,27 @@
+// The features of the mixed workload that concern routing, access and the managers themselves.
+
+import { WORKERS } from "../../initial-objects.ts";
+import type { Feature, World } from "../feature.ts";
+import { autolock } from "./autolock.ts";
+import { autoscaling } from "./autoscaling.ts";
+import { caRotation } from "./ca-rotation.ts";
+import { certificates } from "./certificates.ts";
+import { deployer } from "./deployer.ts";
+import type { Identity } from "./identity.ts";
+import { roles } from "./roles.ts";
+import { Router } from "./router.ts";
+import { routes } from "./routes.ts";
+
+export function controlFeatures(world: World): readonly Feature[] {
+  const routers = new Map(WORKERS.map((nodeId) => [nodeId, new Router(world, nodeId)]));
+  const identities = new Map<string, Identity>();
+  return [
+    routes(world, routers),
+    certificates(world, [...routers.values()]),
+    autoscaling(world, [...routers.values()]),
+    caRotation(world, identities),
+    autolock(world, identities),
+    roles(world, identities),
+    deployer(world),
+  ];
+}

@@ -1,0 +1,18 @@
+// Connects the loops that rewrite a manager's log to a simulated daemon.
+
+import type { PurgeDeps } from "../../../../manager/autolock/purge-old-root.ts";
+import { defined } from "../../../../proto/base/assert.ts";
+import type { Daemon } from "../../machine.ts";
+import type { Identity } from "./identity.ts";
+
+export function rewriteDeps(daemon: Daemon, identities: ReadonlyMap<string, Identity>): PurgeDeps {
+  const { log, name, process, storage, store } = daemon.running;
+  const { clock } = process;
+  const identity = defined(identities.get(name), "a manager's identity");
+  return {
+    ...{ ...daemon, clock, storage, store },
+    requestSnapshot: () => log.requestSnapshot(),
+    // The sleep holds the response back from a process that was paused or killed meanwhile.
+    renewNodeKey: (signal) => identity.renew().finally(() => clock.sleep(0, signal)),
+  };
+}
