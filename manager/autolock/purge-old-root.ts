@@ -26,10 +26,11 @@ export async function purgeOldRoots(deps: PurgeDeps, signal: AbortSignal): Promi
   const unsubscribe = store.subscribe(({ events }) => {
     if (events.length === 0 || events.some(({ kind }) => kind === "cluster")) changed.raise();
   });
+  let caDigest = store.view().clusters.all()[0]?.rootCa.caDigest;
   try {
     for (;;) {
       try {
-        await reconcile(deps, signal);
+        caDigest = await reconcile(deps, caDigest, signal);
         await changed.wait(signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -43,16 +44,23 @@ export async function purgeOldRoots(deps: PurgeDeps, signal: AbortSignal): Promi
   }
 }
 
-async function reconcile(deps: PurgeDeps, signal: AbortSignal): Promise<void> {
+/** Returns the digest of the root that it has dealt with. A manager that was behind may have skipped a whole rotation. */
+async function reconcile(
+  deps: PurgeDeps,
+  before: string | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const { dir, disk, logger, store } = deps;
-  const isRotating = store.view().clusters.all()[0]?.rootCa.rotation !== undefined;
-  const isMarked = (await disk.list(dir)).includes(MARKER);
-  if (isRotating === isMarked) return;
-  if (isRotating) await (await disk.open(`${dir}/${MARKER}`, "create")).close();
-  else {
-    await rewriteLog(deps, signal);
-    await disk.remove(`${dir}/${MARKER}`);
-    logger.info("removed the old root CA's key from the log and snapshots");
+  const { caDigest, rotation } = store.view().clusters.all()[0]?.rootCa ?? {};
+  if (!(await disk.list(dir)).includes(MARKER)) {
+    if (rotation === undefined && caDigest === (before ?? caDigest)) return caDigest;
+    await (await disk.open(`${dir}/${MARKER}`, "create")).close();
+    await disk.syncDir(dir);
   }
+  if (rotation !== undefined) return caDigest;
+  await rewriteLog(deps, signal);
+  await disk.remove(`${dir}/${MARKER}`);
   await disk.syncDir(dir);
+  logger.info("removed the old root CA's key from the log and snapshots");
+  return caDigest;
 }
