@@ -62,6 +62,14 @@ export class Admin {
     this.#wanted.add(machine);
   }
 
+  /** Erases every machine, and has one of them create a new group with this state. */
+  restore(machine: Machine, draft: Store): void {
+    for (const each of this.#options.machines) each.wipe();
+    this.#wanted.clear();
+    this.want(machine);
+    machine.restore(draft);
+  }
+
   /** Does nothing if the group cannot spare the machine. */
   unwant(machine: Machine): void {
     if (this.#wanted.size <= 1 || !this.isEnoughWithout(machine)) return;

@@ -12,6 +12,7 @@ import {
   type TraceEvent,
 } from "raft-ts";
 import { Store } from "../../manager/store/store.ts";
+import type { ReadTx } from "../../manager/store/tx.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
 import { encoded } from "../support/encoded.ts";
 import { canonicalState } from "./canonical-state.ts";
@@ -70,7 +71,7 @@ export class Checks {
   readonly #storages = new Map<RaftId, LogReader>();
   #membershipAtMs = -Infinity;
   readonly #crcs = new WeakMap<Uint8Array, number>();
-  readonly events: EventRecord = new EventRecord();
+  events: EventRecord = new EventRecord();
   appliedCount = 0;
   elections = 0;
 
@@ -91,7 +92,7 @@ export class Checks {
     return (this.#oracleState ??= canonicalState(Buffer.concat([...this.#oracle.save()])));
   }
 
-  /** Records the group's initial state. Called once. */
+  /** Records the group's initial state. Only the first call counts. */
   began({ bytes, index, term }: { readonly bytes: Uint8Array; readonly index: number; readonly term: Term }): void {
     if (this.#lastWrite > 0) return;
     this.#oracle.restore(bytes, index);
@@ -100,6 +101,14 @@ export class Checks {
     this.#writes.set(index, 0);
     this.#cut.set(index, crc32(canonicalState(bytes).join()));
     this.#applied[index] = { term, crc: 0 };
+  }
+
+  /** Prepares for a new group with a restored state. Its terms start again, but its indexes must be higher. */
+  startOver(view: ReadTx): void {
+    this.#leaders.clear();
+    this.#leaderNames.clear();
+    this.#lastWrite = 0;
+    this.events = EventRecord.after(view);
   }
 
   /** Highest index applied anywhere. */

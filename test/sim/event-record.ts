@@ -3,8 +3,10 @@
 
 import { EventReader } from "../../manager/events/reader.ts";
 import type { History } from "../../manager/history/types.ts";
+import { KIND_NAMES } from "../../manager/store/kinds.ts";
 import type { Store } from "../../manager/store/store.ts";
-import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import type { ReadTx } from "../../manager/store/tx.ts";
+import { type StoreChange, StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
@@ -35,6 +37,16 @@ export class EventRecord {
   term = 0;
   /** The largest fraction of entries that a manager reported as a gap. */
   gapShare = 0;
+
+  /** For a log that begins with these objects, which have no events. */
+  static after(view: ReadTx): EventRecord {
+    const record = new EventRecord();
+    const objects = KIND_NAMES.flatMap(($case) => view[`${$case}s`].all().map((value) => ({ $case, value })));
+    const changes = objects.map((object) => ({ action: StoreChange_Action.CREATE, object }) as StoreChange);
+    record.add({ ...StoreChanges.create(), changes }, 0, () => "");
+    record.#entries.clear();
+    return record;
+  }
 
   /** Called once per entry, in order. `leaderOf` gives a term's leader as the simulator saw it. */
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {

@@ -93,6 +93,7 @@ export class Machine {
   raftId: RaftId | undefined;
   /** Whether this machine creates the cluster. */
   isFirst = false;
+  #restored: Store | undefined;
   #process: SimProcess | undefined;
   #running: Running | undefined;
 
@@ -155,6 +156,14 @@ export class Machine {
     this.#disk = new SimDisk();
     this.raftId = undefined;
     this.isFirst = false;
+  }
+
+  /** Creates a new group with this state. The disk must be empty. */
+  restore(draft: Store): void {
+    this.#world.checks.startOver(draft.view());
+    this.#restored = draft;
+    this.isFirst = true;
+    this.boot();
   }
 
   pause(): void {
@@ -283,8 +292,8 @@ export class Machine {
     const found = await RaftStorage.open(options, signal);
     const self = { nodeId: this.name, addr: this.addr };
     if (this.isFirst) {
-      const draft = draftStore(process.clock, undefined);
-      if (found === undefined) await fill(draft);
+      const draft = this.#restored ?? draftStore(process.clock, undefined);
+      if ((found ?? this.#restored) === undefined) await fill(draft);
       const storage = found ?? (await createGroup(options, { draft, self, clusterId }, signal));
       const snapshot = await storage.loadSnapshot();
       if (snapshot !== undefined) checks.began({ ...snapshot.meta, bytes: snapshot.bytes });

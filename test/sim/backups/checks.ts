@@ -7,6 +7,7 @@ import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import type { Hosts } from "../hosts.ts";
 import { WORKERS } from "../initial-objects.ts";
+import type { WriteChecks } from "../mixed/write-checks.ts";
 import type { WorkloadDeps } from "../workload.ts";
 import type { Situations } from "./situations.ts";
 
@@ -33,6 +34,7 @@ export class BackupChecks {
   /** IDs of the tasks and restores whose node has been down, where nothing can be stopped. */
   readonly #unreachable = new Set<string>();
   #unrecovered: readonly string[] = [];
+  #installing: readonly VolumeRestore[] = [];
   #version = 0;
 
   constructor(deps: WorkloadDeps, hosts: Hosts, situations: Situations) {
@@ -54,6 +56,7 @@ export class BackupChecks {
     for (const volume of this.#restored.keys())
       if (view.volumes.byName(volume).every(({ homeOf }) => homeOf.length === 0)) this.#restored.delete(volume);
     for (const restore of view.volumeRestores.all()) this.#follow(restore);
+    this.#installing = view.volumeRestores.all().filter(({ phase }) => phase === Phase.INSTALLING);
     this.#unrecovered =
       recoveryOf(view)
         ?.volumes.filter(isAwaited)
@@ -61,6 +64,15 @@ export class BackupChecks {
     for (const { spec } of view.services.all())
       if ("scale" in spec.labels && String(replicasOf(spec)) !== spec.labels["scale"])
         this.#deps.fail(`service ${spec.name} no longer has the scale that its operator set`);
+  }
+
+  /** The cluster has lost the outcome of its latest volume restores, so it promises nothing about them. */
+  stateRestored(view: ReadTx, writes: WriteChecks): void {
+    for (const { id, volume } of this.#installing) {
+      this.#restored.delete(volume);
+      writes.allow({ volume, lastWrite: id });
+    }
+    for (const { id, phase } of view.volumeRestores.all()) this.#restores.set(id, { phase, elections: 0 });
   }
 
   /** A node is about to install a restored copy. */

@@ -39,6 +39,7 @@ export function backups(world: World): Feature {
         : { ...spec, backups: { schedules: [scheduleOf({ volume, cron: "* * * * *" })] } };
     },
     commands: [backUp, restore, restore, restore, restore, restore, cancel, test],
+    restored: (view) => checks.stateRestored(view, world.writes),
     look: (view) => checks.look(view),
     restProblem: unfinishedOperation,
     situations: () => ({

@@ -45,6 +45,7 @@ export function drains({ fail, fork, trace }: World): Feature {
     view.tasks.all().some((task) => task.cause === cause && wantsToRun(task.desiredState) && !isServing(task));
   return {
     commands: [changeNode],
+    restored: () => void (serving = []),
     look: (view) => {
       for (const task of serving) {
         const successor = voluntarySuccessorOf(view, task);

@@ -13,7 +13,9 @@ import { upkeep } from "./upkeep.ts";
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
     ...[drains, moves, failovers, backups, updates, upkeep].map((create) => create(world)),
-    ...controlFeatures(world),
+    ...controlFeatures(world, (view) => {
+      for (const { restored } of features) restored?.(view);
+    }),
     // Last, because its repair deploys to the repaired cluster.
     deploys(world, (spec) => features.reduce((result, { configure }) => configure?.(result) ?? result, spec)),
   ];

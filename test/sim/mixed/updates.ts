@@ -17,6 +17,7 @@ export function updates(world: World): Feature {
   const random = fork();
   const checks = new UpdateChecks(world);
   let canaries = 0;
+  let isRestored = false;
   /** Starts a canary, or ends the current one. */
   const canary: Command = ({ control, store }) => {
     const { id, meta, spec, updateStatus } = findService(store.view(), WEB);
@@ -42,7 +43,9 @@ export function updates(world: World): Feature {
     view.services.all().some(({ updateStatus }) => updateStatus !== undefined && test(updateStatus));
   return {
     commands: [canary, canary, canary, canary, rotate],
-    look: (view) => checks.look(view, view.services.byName(WEB)),
+    // The checks judge by the history of releases, part of which a restored cluster has lost.
+    restored: () => void (isRestored = true),
+    look: (view) => checks.look(view, isRestored ? [] : view.services.byName(WEB)),
     phases: {
       "update: updating": some((each) => each.state === State.UPDATING && each.canary === 0),
       "update: paused": some((each) => each.state === State.PAUSED && each.canary === 0),

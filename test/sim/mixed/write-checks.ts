@@ -47,6 +47,10 @@ export class WriteChecks {
 
   promoted({ lastWrite, volume }: Contents): void {
     if (!this.failovers.has(volume)) this.#fail(`a replica of volume ${volume} is promoted without a failover`);
+    this.allow({ lastWrite, volume });
+  }
+
+  allow({ lastWrite, volume }: Contents): void {
     this.#expected.set(volume, [...(this.#expected.get(volume) ?? []), lastWrite]);
   }
 

@@ -11,8 +11,9 @@ import type { Identity } from "./identity.ts";
 import { roles } from "./roles.ts";
 import { Router } from "./router.ts";
 import { routes } from "./routes.ts";
+import { type RestoreDeps, stateRestores } from "./state-restores.ts";
 
-export function controlFeatures(world: World): readonly Feature[] {
+export function controlFeatures(world: World, restored: RestoreDeps["restored"]): readonly Feature[] {
   const routers = new Map(WORKERS.map((nodeId) => [nodeId, new Router(world, nodeId)]));
   const identities = new Map<string, Identity>();
   return [
@@ -23,5 +24,6 @@ export function controlFeatures(world: World): readonly Feature[] {
     autolock(world, identities),
     roles(world, identities),
     deployer(world),
+    stateRestores(world, { identities, restored, routers }),
   ];
 }

@@ -1,0 +1,106 @@
+// In some runs, loses every manager and restores the cluster's state from an earlier backup, while the workers keep
+// running. Tasks that the backup lacks must survive until the operator applies it.
+
+import { encodeBackup } from "../../../../manager/backup/format.ts";
+import { restoreGroup } from "../../../../manager/backup/restore.ts";
+import { nodeReported } from "../../../../manager/dispatcher/restore/report-writes.ts";
+import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { defined } from "../../../../proto/base/assert.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { keptTasks, restoreHoldOf, unreportedNodes } from "../../../../proto/model/restore.ts";
+import { wantsToRun } from "../../../../proto/model/task/state.ts";
+import { LOCAL } from "../../../support/network-control.ts";
+import type { Running } from "../../machine.ts";
+import type { Feature, World } from "../feature.ts";
+import { type Identity, newRequest } from "./identity.ts";
+import { everySecond } from "./leader-calls.ts";
+import type { Router } from "./router.ts";
+import { taskReporter } from "./task-reporter.ts";
+
+const APPLY_RATE = 0.2;
+
+export interface RestoreDeps {
+  readonly routers: ReadonlyMap<string, Router>;
+  readonly identities: ReadonlyMap<string, Identity>;
+  /** Notifies all features. */
+  readonly restored: (view: ReadTx) => void;
+}
+
+export function stateRestores(world: World, { identities, restored, routers }: RestoreDeps): Feature {
+  const { admin, clusterId, fail, fork, isFaulty, machines, scheduler, seed, trace } = world;
+  const random = fork();
+  const backupMs = seed % 3 === 0 ? random.int(15_000, 60_000) : Infinity;
+  let lossMs = backupMs + random.int(2_000, 30_000);
+  let saved: readonly Uint8Array[] | undefined;
+  let version = 0;
+  let keptIds: readonly string[] = [];
+  const restore = async (
+    { name: nodeId, process: { clock } }: Running,
+    state: readonly Uint8Array[],
+  ): Promise<void> => {
+    const machine = defined(
+      machines.find(({ name }) => name === nodeId),
+      nodeId,
+    );
+    trace(`every manager is lost, and ${nodeId} restores the backup`);
+    // The checks rely on growing versions, so the new log begins after the lost one.
+    const header = { clusterId, index: version + 1_000, createdAtMs: clock.now() };
+    const backup = ReadableStream.from(encodeBackup(header, state));
+    const { draft, made } = await restoreGroup(
+      { clock, random, advertiseAddr: machine.addr },
+      { backup, nodeId, csrPem: newRequest().toString(), availability: NodeSpec_Availability.DRAIN },
+    );
+    const self = defined(identities.get(nodeId), nodeId);
+    self.store({ ...made, role: NodeRole.MANAGER }, { isJoin: true });
+    for (const other of identities.values())
+      other.mustRejoin =
+        !self.rootDigests.includes(other.issuerDigest) || !other.rootDigests.includes(self.issuerDigest);
+    restored(draft.view());
+    admin().restore(machine, draft);
+  };
+  everySecond(world, async ({ control, store }) => {
+    // Only a worker can rejoin.
+    for (const machine of machines) if (identities.get(machine.name)?.mustRejoin === true) admin().unwant(machine);
+    const hold = restoreHoldOf(store.view());
+    // A restore starts the wait for a dead node again, which would take a day.
+    const dead = hold?.unreportedNodeIds.find((id) => !identities.has(id) && store.view().nodes.get(id));
+    if (dead !== undefined) await control.removeNode({ ref: dead, force: true }, LOCAL);
+    // Simulated managers have no agents that could report.
+    const silent = machines.find(({ name }) => hold?.unreportedNodeIds.includes(name));
+    if (silent !== undefined) await store.update(nodeReported(silent.name, []));
+    else if (hold?.applying === false && (!isFaulty() || random.float() < APPLY_RATE)) {
+      trace("apply the restored backup");
+      await control.applyRestore({}, LOCAL);
+    }
+  });
+  return {
+    agent: (nodeId) => taskReporter(world, defined(routers.get(nodeId), nodeId)),
+    react: async ({ running, store }) => {
+      if (saved === undefined && scheduler.nowMs > backupMs) {
+        trace("back up the cluster's state");
+        saved = [...store.save()];
+      } else if (saved !== undefined && scheduler.nowMs > lossMs && isFaulty()) {
+        lossMs = Infinity;
+        await restore(running, saved);
+      }
+    },
+    look: (view) => {
+      version = view.version;
+      for (const task of restoreHoldOf(view)?.applying === false ? keptTasks(view) : [])
+        if (
+          keptIds.includes(task.id) &&
+          !wantsToRun(task.desiredState) &&
+          !view.services.get(task.serviceId)?.pendingDelete
+        )
+          fail(`the kept task ${task.id} of ${task.serviceName} is stopped before the backup is applied`);
+      keptIds = keptTasks(view).flatMap(({ desiredState, id }) => (wantsToRun(desiredState) ? id : []));
+    },
+    phases: {
+      "state restore: awaiting reports": (view) => unreportedNodes(view).awaited.length > 0,
+      "state restore: keeping tasks": (view) => restoreHoldOf(view)?.applying === false && keptIds.length > 0,
+      "state restore: applying": (view) => restoreHoldOf(view)?.applying === true,
+    },
+    restProblem: (view) =>
+      (restoreHoldOf(view) ?? keptTasks(view)[0]) ? "the state restore has not ended" : undefined,
+  };
+}
