@@ -1,7 +1,7 @@
 // Moves the volume of a task that keeps writing, with the real CLI, daemons and rsync.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
@@ -16,7 +16,8 @@ const COUNTER = [
   "touch /data/log; n=$(wc -l < /data/log); trap 'stop=1' TERM; until [ $stop ]; do sleep .05; echo $((n += 1)) $(hostname) >> /data/log; done; echo $((n + 1)) stopped >> /data/log",
 ];
 
-const dirOn = (host: string): string => `${labNodePaths(lab.lab.name, host).stateDir}/volumes/data/_data`;
+const dirOn = (host: string, volume = "data"): string =>
+  `${labNodePaths(lab.lab.name, host).stateDir}/volumes/${volume}/_data`;
 
 /** Waits until the task writes on the host, checks that no line is missing, and returns who wrote in turn. */
 async function writersOn(host: string): Promise<readonly string[]> {
@@ -104,4 +105,15 @@ test("a volume with a size moves there and back, also if no service uses it", as
   await run("w2", "echo two >> /data/log");
   await lab.run("volume", "move", "sized", "w1");
   assert.equal(await run("w1", "cat /data/log"), "one\ntwo\n");
+});
+
+test("the volumes of one task move together, each with its own files", async () => {
+  await lab.run("node", "update", "--availability", "pause", "w2");
+  const mounts = ["one", "two"].flatMap((name) => ["--mount", `src=${name},dst=/${name}`]);
+  await lab.create("pair", "--constraint", "node.role==worker", ...mounts, "tsswarm/demo:1");
+  await lab.untilRunning("pair", 1);
+  await lab.run("node", "update", "--availability", "active", "w2");
+  for (const name of ["one", "two"]) writeFileSync(`${dirOn("w1", name)}/${name}`, name);
+  await lab.run("volume", "move", "one", "w2");
+  for (const name of ["one", "two"]) assert.deepEqual(readdirSync(dirOn("w2", name)), [name]);
 });

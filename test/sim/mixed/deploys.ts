@@ -54,6 +54,7 @@ export function deploys({ fork, trace }: World, configure: NonNullable<Feature["
     await collectPages(control.deployStack(stackMessages(stack, options), LOCAL));
   };
   const deploy: Command = async (leader) => {
+    if (leader.store.view().services.byName(WEB).length === 0) return;
     if (isDeploying(leader.store.view())) {
       if (random.float() < 0.1) await leader.control.cancelDeployment({ stack: STACK, requestId: "" }, LOCAL);
       return;
