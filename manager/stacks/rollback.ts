@@ -12,7 +12,7 @@ import { liveService } from "../store/lookups.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, serviceProgressOf } from "./service-progress.ts";
-import { TransactionFull, type Turn, attempt, currentStep, updateStep, resume } from "./turn.ts";
+import { TransactionFull, type Turn, attempt, awaitsPromotion, currentStep, updateStep, resume } from "./turn.ts";
 
 export function advanceRollback(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
@@ -108,6 +108,7 @@ function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
   // A task failed during the rollback but its replacement is running, so the old spec is not at fault.
   if (ready === standing.fresh) resume(turn, service);
   if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
+  if (awaitsPromotion(service)) return { state: StepState.FAILED, message: service.updateStatus?.message ?? "" };
   if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
   const why = (failure ?? trouble)?.reason ?? "timed out";
   return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };

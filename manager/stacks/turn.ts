@@ -67,11 +67,17 @@ export function updateStep(turn: Turn, step: NormalizedStep, change: Partial<Nor
   if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
 }
 
-/** Resumes the service's update. Returns false if it was not paused. */
+/** Whether the update is paused until a user promotes its canary. If resumed, it would pause again at once. */
+export function awaitsPromotion({ updateStatus: status }: NormalizedService): boolean {
+  return isPaused(status) && status.canary > 0 && status.failedSlots.length === 0;
+}
+
+/** Resumes the service's update. Returns false if it was not paused, or awaits a promotion. */
 export function resume(turn: Turn, service: NormalizedService): boolean {
   const { updateStatus: status } = service;
-  if (isPaused(status)) write(turn, () => turn.tx.services.update({ ...service, updateStatus: resumed(status) }));
-  return isPaused(status);
+  if (!isPaused(status) || awaitsPromotion(service)) return false;
+  write(turn, () => turn.tx.services.update({ ...service, updateStatus: resumed(status) }));
+  return true;
 }
 
 export function updateDeployment(turn: Turn, deployment: NormalizedDeployment): void {
