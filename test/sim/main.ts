@@ -42,7 +42,7 @@ const PROGRESS_EVERY = 100;
  */
 const GAPS_SHARE_MAX = 0.05;
 /** This many runs must cover every situation that their workload counts. */
-const RUNS_FOR_ALL_SITUATIONS = 24;
+const RUNS_FOR_ALL_SITUATIONS = { mixed: 16, other: 24 };
 
 async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
   const outcome = await simulate({ seed, workload });
@@ -99,7 +99,11 @@ async function many(job: Job): Promise<readonly Report[]> {
   );
   for (const [name, count] of situations) console.log(`${String(count).padStart(8)} ${name}`);
   const missing = [...situations].filter(([, count]) => count === 0).map(([name]) => name);
-  if (failed.length === 0 && runs >= RUNS_FOR_ALL_SITUATIONS && missing.length > 0)
+  if (
+    failed.length === 0 &&
+    runs >= RUNS_FOR_ALL_SITUATIONS[job.workload === "mixed" ? "mixed" : "other"] &&
+    missing.length > 0
+  )
     throw new Error(`${runs} runs had no ${missing.join(", no ")}: the checks for that have shown nothing`);
   return failed.sort((a, b) => a.seed - b.seed);
 }

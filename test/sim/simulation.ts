@@ -2,7 +2,6 @@
 // cluster must settle. The same seed gives the same run, event by event.
 
 import { crc32 } from "node:zlib";
-import { type Logger, createLogger, silentLogger } from "../../proto/base/log.ts";
 import { type Random, seededRandom } from "../../proto/base/random.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
@@ -27,6 +26,7 @@ import { Releases } from "./releases.ts";
 import { Scheduler } from "./scheduler.ts";
 import { ServiceChecks, restProblem } from "./service-checks.ts";
 import { WORKERS, createBallast, createWorkers } from "./initial-objects.ts";
+import { traceLogger } from "./trace-logger.ts";
 import { type Workload, type WorkloadName, createWorkload } from "./workload.ts";
 
 const CLUSTER = "the-cluster";
@@ -371,6 +371,7 @@ class Simulation {
 
   #makeMachines(): void {
     const random = this.#fork();
+    const { onTrace } = this.#options;
     const { managers } = this.#workload;
     const snapshotEveryMin =
       managers === undefined ? (this.#ballast > 0 ? 60 : 5) : (this.#workload.snapshotEvery ?? 400);
@@ -380,7 +381,10 @@ class Simulation {
       network: this.#network,
       checks: this.#checks,
       trace: (line: string) => this.#trace(line),
-      logger: (name: string) => this.#workload.logger?.(this.#logger(name)) ?? this.#logger(name),
+      logger: (name: string) => {
+        const logger = traceLogger(name, onTrace && ((line) => onTrace(`${this.#stamp()}   ${line}`)));
+        return this.#workload.logger?.(logger) ?? logger;
+      },
       clusterId: CLUSTER,
       snapshotEvery: snapshotEveryMin + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
@@ -473,17 +477,6 @@ class Simulation {
       });
     };
     next();
-  }
-
-  #logger(name: string): Logger {
-    const { onTrace } = this.#options;
-    if (onTrace === undefined) return silentLogger;
-    return createLogger({
-      component: name,
-      level: "debug",
-      now: () => 0,
-      write: (line) => onTrace(`${this.#stamp()}   ${line.slice(line.indexOf("Z ") + 2).trimEnd()}`),
-    });
   }
 
   #trace(line: string): void {

@@ -1,4 +1,5 @@
-// Deploys good and broken releases of the stack, with a job, a secret and registry credentials, and cancels deploys.
+// Deploys good and broken releases of the stack, with a job, a secret and registry credentials, renames a service
+// that has volumes, and cancels deploys.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
@@ -21,9 +22,10 @@ const JOB = specOf("app_migrate", [], {
 });
 const LOGINS = { logins: [RegistryLogin.create({ registry: "docker.io", username: "ci", password: "hush" })] };
 const KINDS = ["good", "good", "good", "good", "bad", "crash", "unhealthy"];
+const RENAMES: Readonly<Record<string, string>> = { app_files: "app_store", app_store: "app_files" };
 const TIMEOUT_MS = 40_000;
 
-export function deploys({ fork, trace }: World, configure: NonNullable<Feature["configure"]>): Feature {
+export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable<Feature["configure"]>): Feature {
   const random = fork();
   let number = 0;
   const release = (spec: NormalizedServiceSpec, kind: string): NormalizedServiceSpec => {
@@ -48,7 +50,12 @@ export function deploys({ fork, trace }: World, configure: NonNullable<Feature["
       return { ...StackService.create({ preDeploy }), spec: preDeploy ? spec : configure(spec) };
     });
     const secrets = [StackFile.create({ name: SECRET, data: Buffer.from("key") })];
-    const options = { requestId: `r${(number += 1)}`, prune: true, logins: LOGINS, timeoutMs };
+    const options = {
+      requestId: `r${(number += 1)}`,
+      prune: !isFaulty() || random.float() < 0.8,
+      logins: LOGINS,
+      timeoutMs,
+    };
     trace(`deploy ${specs.map(({ name, task }) => `${name}=${task.container.image}`).join(" ")}`);
     const stack = { ...StackSpec.create({ name: STACK }), secrets, services };
     await collectPages(control.deployStack(stackMessages(stack, options), LOCAL));
@@ -59,6 +66,7 @@ export function deploys({ fork, trace }: World, configure: NonNullable<Feature["
       if (random.float() < 0.1) await leader.control.cancelDeployment({ stack: STACK, requestId: "" }, LOCAL);
       return;
     }
+    if (random.float() < 0.15) good = good.map((spec) => ({ ...spec, name: RENAMES[spec.name] ?? spec.name }));
     const specs = good.map((spec) => (random.float() < 0.4 ? release(spec, pick(random, KINDS)) : spec));
     good = good.map((old) => specs.find(({ name, task }) => name === old.name && isGood(task)) ?? old);
     await send(leader, random.float() < 0.4 ? [...specs, release(JOB, "job")] : specs, TIMEOUT_MS);

@@ -18,6 +18,8 @@ import { WriteChecks } from "./write-checks.ts";
 const FAULTS_MS = 120_000;
 /** The probability that a feature sends a command, about every two seconds. */
 const COMMAND_RATE = 0.2;
+/** Several times as many as a run needs. Passes that undo each other's changes use almost no simulated time. */
+const COMMITS_MAX = 5_000;
 
 export function mixedWorkload(deps: WorkloadDeps): Workload {
   const { clusterId, fail, fork, machines, seed, trace } = deps;
@@ -30,6 +32,7 @@ export function mixedWorkload(deps: WorkloadDeps): Workload {
   const features = createFeatures(world);
   const phases = new PhaseTracker(world, features);
   const repairs = new Set(features.flatMap(({ repair }) => repair ?? []));
+  let commits = 0;
   let version = 0;
   const traceRejection = (error: unknown): void => {
     if (!(error instanceof SwarmError)) throw error;
@@ -67,6 +70,7 @@ export function mixedWorkload(deps: WorkloadDeps): Workload {
     look: (view) => {
       if (view.version <= version) return;
       version = view.version;
+      if ((commits += 1) > COMMITS_MAX) fail("the managers do not stop writing");
       for (const { look } of features) look?.(view);
       phases.look(view);
     },
