@@ -24,6 +24,7 @@ export interface Job {
   readonly setup: string | undefined;
 }
 
+const UNTRACKED = new URL("../support/untracked-promises.ts", import.meta.url).href;
 const ONCE: Variant = { suffix: "", env: {}, isCore: true, has: () => true };
 
 export function jobsOf(part: Part, scope: Scope): readonly Job[] {
@@ -35,7 +36,7 @@ export function jobsOf(part: Part, scope: Scope): readonly Job[] {
       : [];
   const { groupOf, timeoutMinutes } = part;
   const flags = [
-    ...(groupOf === undefined ? [] : ["--test-isolation=none"]),
+    ...(groupOf === undefined ? [] : ["--test-isolation=none", "--expose-internals", `--import=${UNTRACKED}`]),
     ...(timeoutMinutes === undefined ? [] : [`--test-timeout=${timeoutMinutes * 60_000}`]),
   ];
   const variants = (part.variants?.() ?? [ONCE]).filter(({ isCore }) => isCore || scope === "full");
