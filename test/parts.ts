@@ -9,13 +9,14 @@ import { cachePath } from "./support/setup-cache.ts";
 /** Programs start faster with it. A full run of a lab suite goes without, so that its daemons run as installed. */
 const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
 
-/** The tests in the directory `test/NAME`. */
+/** The tests in `test/NAME`, which run real containers or daemons. */
 function suite(name: string, options: Partial<FilesPart>): FilesPart {
   return {
     name,
     patterns: [`test/${name}/**/*.test.ts`],
     setup: name,
     timeoutMinutes: 15,
+    hasOwnMounts: true,
     coreEnv: CACHED_CHILDREN,
     ...options,
   };

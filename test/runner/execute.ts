@@ -12,6 +12,8 @@ import type { Tally } from "./tally.ts";
 const TALLY = new URL("./tally.ts", import.meta.url).href;
 const COMPILE_CACHE = new URL("./compile-cache.ts", import.meta.url).href;
 const NO_TESTS: Tally = { passed: 0, failed: 0, skipped: 0, skipReasons: [], empty: [] };
+/** Jobs must neither see nor pin each other's mounts, which include the names of network namespaces. */
+const OWN_MOUNTS = ["unshare", "--mount", "sh", "-c", 'mount --mkdir -t tmpfs netns /run/netns && exec "$@"', "sh"];
 const TICKS_PER_SECOND = 100;
 
 export interface Result extends Tally, Pick<Job, "name" | "suite"> {
@@ -24,20 +26,21 @@ export async function execute(job: Job, signal: AbortSignal): Promise<Result> {
   const { lane, name, suite } = job;
   const scratch = mkdtempSync(join(tmpdir(), "tsswarm-tally-"));
   const tallyPath = join(scratch, "tally");
-  const [program = "", ...args] = job.isTool ? job.words : [...nodeTest(tallyPath), ...job.words];
+  const [tool = "", ...words] = job.isTool ? job.words : [...nodeTest(tallyPath), ...job.words];
+  const [program = "", ...args] = [
+    ...(job.hasOwnMounts === true ? OWN_MOUNTS : []),
+    join(ROOT, "node_modules/.bin", tool),
+    ...words,
+  ];
   console.log(`started ${name}`);
   const startMs = performance.now();
-  const child = (lane === "background" ? spawnAtLowestPriority : spawn)(
-    join(ROOT, "node_modules/.bin", program),
-    args,
-    {
-      cwd: ROOT,
-      // No test may reach the developer's current context.
-      env: { ...process.env, TSSWARM_CONTEXT: "default", ...job.env },
-      stdio: lane === "alone" ? "inherit" : "pipe",
-      signal,
-    },
-  );
+  const child = (lane === "background" ? spawnAtLowestPriority : spawn)(program, args, {
+    cwd: ROOT,
+    // No test may reach the developer's current context.
+    env: { ...process.env, TSSWARM_CONTEXT: "default", ...job.env },
+    stdio: lane === "alone" ? "inherit" : "pipe",
+    signal,
+  });
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => output.push(chunk));
   child.on("error", (error) => output.push(Buffer.from(`${error.message}\n`)));

@@ -21,6 +21,7 @@ export interface Job {
   /** A tool's command, or the arguments of `node --test`. */
   readonly words: readonly string[];
   readonly isTool: boolean;
+  readonly hasOwnMounts?: boolean;
   readonly setup: string | undefined;
 }
 
@@ -48,6 +49,7 @@ export function jobsOf(part: Part, scope: Scope): readonly Job[] {
       env: { ...part.env, ...(scope === "full" ? {} : part.coreEnv), ...env },
       words: [...flags, ...files],
       isTool: false,
+      hasOwnMounts: part.hasOwnMounts === true,
       setup,
     })),
   );

@@ -40,6 +40,8 @@ export interface FilesPart extends Common {
   /** Files of one group share a process. By default, each file has its own. */
   readonly groupOf?: (file: string) => string;
   readonly env?: Environment;
+  /** Each file runs in a new mount namespace, which needs root. */
+  readonly hasOwnMounts?: boolean;
   /** Defaults to no file. */
   readonly quick?: { readonly only: FileList } | { readonly without: FileList };
   /** Defaults to every file. */

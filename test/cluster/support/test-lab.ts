@@ -76,7 +76,21 @@ function removeLabSync(name: string): void {
 async function removeStaleLabs(): Promise<void> {
   for (const lab of await listLabs()) {
     const pid = OURS.exec(lab.name)?.[1];
-    if (pid !== undefined && !existsSync(`/proc/${pid}`)) await labDown(lab, bound());
+    if (pid === undefined || existsSync(`/proc/${pid}`)) continue;
+    // The lab's namespaces have names only in the mount namespace of its test.
+    const [daemon] = lab.nodes.flatMap(({ name }) => daemonPid(lab, name) ?? []);
+    const enter = daemon === undefined ? [] : ["nsenter", "--mount", `--target=${daemon}`];
+    // This fails if another test file removes the lab first.
+    await runProgram([
+      "flock",
+      import.meta.filename,
+      ...enter,
+      `${BIN_DIR}/tsswarm`,
+      "lab",
+      "down",
+      "--name",
+      lab.name,
+    ]);
   }
 }
 
