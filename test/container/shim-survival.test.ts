@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
 import type { Adopted, Container } from "../../native/index.ts";
+import { processesNaming } from "../cluster/support/processes.ts";
 import { Harness, type Made, bound, execIn, logOf, textOf } from "./support/harness.ts";
 import { newId } from "./support/tiny-root.ts";
 
@@ -168,25 +169,13 @@ interface Machine {
 }
 
 function machine(): Machine {
-  const shims = readdirSync("/proc").filter((name) => {
-    if (!/^\d+$/.test(name) || isGone(Number(name))) return false;
-    try {
-      return (
-        readFileSync(`/proc/${name}/comm`, "utf8") === "tsswarm-shim\n" &&
-        parentOf(Number(name)) === parentOf(process.pid)
-      );
-    } catch (error) {
-      assert.ok(error instanceof Error);
-      return false;
-    }
-  });
   return {
     // Ignores network namespaces, which other processes on the host may pin meanwhile.
     mounts: readFileSync("/proc/self/mountinfo", "utf8")
       .split("\n")
       .filter((line) => !line.includes(" - nsfs ")).length,
     cgroups: openCgroups().children(harness.bed.cgroupParent).length,
-    shims: shims.length,
+    shims: processesNaming("tsswarm-shim", harness.bed.base).length,
     descriptors: readdirSync("/proc/self/fd").length,
     sockets: readdirSync(harness.bed.runDir).length,
   };
@@ -194,11 +183,13 @@ function machine(): Machine {
 
 test("200 containers in a row leave the host unchanged", async () => {
   await harness.run({ args: ["true"] });
+  await until(() => machine().shims === 0);
   const before = machine();
   for (let index = 0; index < 200; index++) {
     const { exit } = await harness.run({ args: ["true"] });
     assert.equal(exit.code, 0);
   }
+  await until(() => machine().shims === 0);
   assert.deepEqual(machine(), before);
 });
 
