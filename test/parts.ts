@@ -9,6 +9,16 @@ import { cachePath } from "./support/setup-cache.ts";
 /** Programs start faster with it. A full run of a lab suite goes without, so that its daemons run as installed. */
 const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
 
+/** Spends memory to save CPU time. */
+const LARGE_HEAP = ["--min-semi-space-size=32", "--initial-old-space-size=1024", "--single-threaded-gc"];
+const UNTRACKED = new URL("./support/untracked-promises.ts", import.meta.url).href;
+/** For tests that run managers in their own process. */
+const IN_PROCESS = {
+  nodeFlags: [...LARGE_HEAP, "--expose-internals", `--import=${UNTRACKED}`],
+  env: CACHED_CHILDREN,
+  timeoutMinutes: 15,
+};
+
 /** The tests in `test/NAME`, which run real containers or daemons. */
 function suite(name: string, options: Partial<FilesPart>): FilesPart {
   return {
@@ -27,7 +37,8 @@ function tool(name: string, scope: ToolPart["scope"], command: string): ToolPart
 }
 
 function simulation(name: string, flags: string): ToolPart {
-  return { ...tool(name, "rest", `node test/sim/main.ts ${flags}`), lane: "background" };
+  const command = ["node", ...LARGE_HEAP, "test/sim/main.ts", ...flags.split(" ")];
+  return { name, scope: "rest", command, env: CACHED_CHILDREN, lane: "background" };
 }
 
 export const PARTS: readonly Part[] = [
@@ -36,7 +47,7 @@ export const PARTS: readonly Part[] = [
     patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance,runner}/**/*.test.ts"],
     // The halves take about equally long and load mostly different modules.
     groupOf: (file) => (/^test\/(unit\/manager|raft)\//.test(file) ? "manager" : "other"),
-    env: CACHED_CHILDREN,
+    ...IN_PROCESS,
     quick: { without: SLOW_UNIT_TESTS },
   },
   suite("container", {
@@ -72,6 +83,8 @@ export const PARTS: readonly Part[] = [
   {
     name: "week",
     patterns: ["test/sim/week/*.test.ts"],
+    groupOf: (file) => file,
+    ...IN_PROCESS,
     core: { "week/history-query.test.ts": "a week of a small cluster" },
   },
   suite("upgrade", {
@@ -126,5 +139,6 @@ export const PARTS: readonly Part[] = [
   { ...tool("fuzz", "full", "node test/fuzz/main.ts"), setup: "fuzz" },
   { ...tool("mutants", "full", "node test/mutants/run.ts"), lane: "alone" },
   { ...tool("mutants-driver", "full", "node test/mutants/simulated.ts"), lane: "alone" },
+  { ...tool("mutants-mixed", "full", "node test/mutants/simulated.ts --mixed"), lane: "alone" },
   suite("vm", { timeoutMinutes: 60, lane: "alone", core: {} }),
 ];

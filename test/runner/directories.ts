@@ -22,6 +22,7 @@ export const ALWAYS: readonly string[] = ["unit", "lint", "types", "format"];
 export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   ".": ALL,
   ".ci": [],
+  ".github/actions": ["cluster"],
   ".github/workflows": ["cluster"],
   agent: [...KERNEL, ...LABS],
   "agent/builder": [...AGENT, ...IMAGES, "security", "fuzz"],

@@ -25,7 +25,6 @@ export interface Job {
   readonly setup: string | undefined;
 }
 
-const UNTRACKED = new URL("../support/untracked-promises.ts", import.meta.url).href;
 const ONCE: Variant = { suffix: "", env: {}, isCore: true, has: () => true };
 
 export function jobsOf(part: Part, scope: Scope): readonly Job[] {
@@ -33,11 +32,12 @@ export function jobsOf(part: Part, scope: Scope): readonly Job[] {
   const setup = scope === "quick" ? undefined : part.setup;
   if ("command" in part)
     return includes(scope, part.scope)
-      ? [{ name, suite: name, lane, env: {}, words: part.command, isTool: true, setup }]
+      ? [{ name, suite: name, lane, env: part.env ?? {}, words: part.command, isTool: true, setup }]
       : [];
   const { groupOf, timeoutMinutes } = part;
   const flags = [
-    ...(groupOf === undefined ? [] : ["--test-isolation=none", "--expose-internals", `--import=${UNTRACKED}`]),
+    ...(groupOf === undefined ? [] : ["--test-isolation=none"]),
+    ...(part.nodeFlags ?? []),
     ...(timeoutMinutes === undefined ? [] : [`--test-timeout=${timeoutMinutes * 60_000}`]),
   ];
   const variants = (part.variants?.() ?? [ONCE]).filter(({ isCore }) => isCore || scope === "full");

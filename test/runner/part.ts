@@ -23,6 +23,7 @@ interface Common {
   readonly lane?: Lane;
   /** The profile of deploy/setup.mjs that the part needs outside the quick selection. */
   readonly setup?: string;
+  readonly env?: Environment;
 }
 
 /** A program that passes or fails by its exit status. */
@@ -39,7 +40,7 @@ export interface FilesPart extends Common {
   readonly timeoutMinutes?: number;
   /** Files of one group share a process. By default, each file has its own. */
   readonly groupOf?: (file: string) => string;
-  readonly env?: Environment;
+  readonly nodeFlags?: readonly string[];
   /** Each file runs in a new mount namespace, which needs root. */
   readonly hasOwnMounts?: boolean;
   /** Defaults to no file. */
