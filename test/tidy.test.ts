@@ -107,6 +107,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: PURE,
   },
   {
+    name: "manager/rebalance",
+    files: /^manager\/rebalance\//,
+    may: /^(manager\/(store|placement|volumes)\/|proto\/(model|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
     name: "manager/addresses",
     files: /^manager\/addresses\//,
     may: /^(manager\/store\/|proto\/(model|parse|base|gen)\/)/,
@@ -116,7 +123,7 @@ const LAYERS: readonly Layer[] = [
   ...["orchestrator", "allocator", "autoscale", "scheduler"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|placement|addresses|volumes)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement|rebalance|addresses|volumes)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   })),
@@ -130,7 +137,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "manager/control",
     files: /^manager\/control\//,
-    may: /^(manager\/(certificates|store|placement|routing|addresses|volumes)\/|proto\/)/,
+    may: /^(manager\/(certificates|store|placement|rebalance|routing|addresses|volumes)\/|proto\/)/,
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   },

@@ -18,7 +18,7 @@ import { logs } from "./streams/logs.ts";
 import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
 import { tunnelStatus } from "./networks/tunnel.ts";
 import { createJoinToken, listJoinTokens, revokeJoinToken } from "./nodes/join-tokens.ts";
-import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes/nodes.ts";
+import { type NodeDeps, getNode, listNodes, planNodeUpdate, removeNode, updateNode } from "./nodes/nodes.ts";
 import {
   type ServiceDeps,
   createService,
@@ -166,6 +166,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     stats: (request, context) => stats(deps, request, context),
     rebalance: (request, context) => rebalance(deps, request, context),
     sendImage: (request, context) => sendImage(deps, request, context),
+    planNodeUpdate: asHandler((request) => planNodeUpdate(deps, request)),
     planDrain: (request, context) => planDrain(deps, request, context),
     planService: (request, context) => planService(deps, request, context),
 

@@ -53,6 +53,7 @@ export async function simulateDrain(
     .filter(({ status }) => !isTerminal(status.state));
   const simulation = new Simulation(options, new Set(tasks.map(({ serviceId }) => serviceId)));
   await simulation.fill(signal);
+  await simulation.catchUp(signal);
   for (const node of nodes) simulation.putNode(node);
   return simulation.play(signal);
 }
@@ -108,6 +109,15 @@ class Simulation {
     this.#runner.observe(
       this.#simulatedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
     );
+  }
+
+  /** Lets the passes work off the copied objects, so that they handle the next change in the leader's order. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    for (let round = 0; round < ROUNDS_MAX; round += 1) {
+      const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
+      if (!changed && (next === null || next > this.#now)) return;
+      await this.#options.clock.sleep(0, signal);
+    }
   }
 
   putNode(node: NormalizedNode): void {

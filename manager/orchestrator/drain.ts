@@ -1,25 +1,29 @@
 // Moves tasks off drained nodes without reducing availability. A replicated task keeps running until its replacement
-// runs elsewhere. If the two cannot overlap, the task stops first, but only while enough others are running. A task
-// with data gets a standby, and the handover pass stops it. The enforce pass handles forced drains and tasks that are
-// not serving. Some tasks also move before their host shuts down (host-shutdown.ts).
+// runs elsewhere. If the two cannot overlap, the replacement is a standby, and the handover pass stops the task. The
+// enforce pass replaces the tasks that may not stay. Some tasks also move before their host shuts down
+// (host-shutdown.ts).
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/service/move-plan.ts";
+import { DRAIN_CAUSE, REBALANCE_CAUSE } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { replicasOf } from "../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../proto/model/service/mode.ts";
 import { isServing } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { fitsAnyNode } from "../placement/choose.ts";
+import { placementRequestOf } from "../placement/request.ts";
+import { predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
+import { hasStarted } from "../volumes/uses.ts";
 import { isSuspended } from "./update/held-back.ts";
 import { movesBeforeShutdown } from "./host-shutdown.ts";
-import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
-import { type Slot, slotOf } from "./slots.ts";
+import { replaceTask, stopTask } from "./new-task.ts";
+import { type Slot, slotOf, tasksOnNode } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -33,8 +37,6 @@ export class DrainPass implements Pass {
   readonly #dirtyTasks = new Set<string>();
   /** Tasks whose node changed, so that a move may no longer be needed. */
   readonly #turnedTasks = new Set<string>();
-  /** IDs of tasks that may not stop yet, keyed by service ID. */
-  readonly #waiting = new Map<string, Set<string>>();
 
   constructor(newId: NewId) {
     this.#newId = newId;
@@ -42,33 +44,23 @@ export class DrainPass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "node") this.#dirtyNodes.add(event.object.id);
-    else if (event.kind === "service") this.#retry(event.object.id);
     else if (event.kind === "task") {
       this.#dirtyTasks.add(event.object.id);
-      this.#retry(event.object.serviceId);
-      if (event.action === "remove" && isPlaceholder(event.object)) this.#dirtyTasks.add(event.object.replaces);
+      // A task whose other move was abandoned still has to leave.
+      if (event.object.cause === REBALANCE_CAUSE || (event.action === "remove" && isPlaceholder(event.object)))
+        this.#dirtyTasks.add(event.object.replaces);
     }
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
-      const tasks = tx.tasks.byNode(id);
+      const tasks = tasksOnNode(tx, id);
       for (const task of tasks) this.#turnedTasks.add(task.id);
       return tasks.length;
     });
     const turnedSeen = visit(tx, this.#turnedTasks, (id) => this.#task(tx, { id, isTurned: true }, { now, limit }));
     const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, { id, isTurned: false }, { now, limit }));
     return nodesSeen && turnedSeen && tasksSeen ? null : now;
-  }
-
-  /** Retries one waiting task. If it stops, that change triggers the next retry. */
-  #retry(serviceId: string): void {
-    const waiting = this.#waiting.get(serviceId);
-    const [first] = waiting ?? [];
-    if (waiting === undefined || first === undefined) return;
-    this.#dirtyTasks.add(first);
-    waiting.delete(first);
-    if (waiting.size === 0) this.#waiting.delete(serviceId);
   }
 
   #task(tx: WriteTx, { id, isTurned }: { readonly id: string; readonly isTurned: boolean }, run: Run): StepResult {
@@ -80,7 +72,8 @@ export class DrainPass implements Pass {
     const slot = slotOf(tx, task);
     if (service === undefined || service.pendingDelete || slot === undefined) return 1;
     const found = { task, service, slot };
-    if (isDrainedGracefully(found, node) || movesBeforeShutdown(tx, task, service)) return this.#move(tx, found, run);
+    const isDrained = replicasOf(service.spec) !== undefined && isDrainedGracefully(task, node);
+    if (isDrained || movesBeforeShutdown(tx, task, service)) return this.#move(tx, found, run);
     return isMoveCancelled(found, node) && !stopTask(tx, slot.current, run.limit) ? "full" : 1;
   }
 
@@ -95,14 +88,6 @@ export class DrainPass implements Pass {
   ): StepResult {
     // Its successor is already starting, and the succeed pass completes the move.
     if (slot.outgoing?.id === task.id && !isSuspended(slot, service)) return 1;
-    const waitsForSuccessor = usesStandby(service.spec) || isHeldByVolume(tx, service, task);
-    const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasStaticAddress(service, task));
-    const looks = stopFirst ? tx.tasks.byService(service.id).length : 1;
-    if (stopFirst && !canStopOneMore(tx, service)) {
-      const waiting = this.#waiting.get(service.id) ?? new Set();
-      this.#waiting.set(service.id, waiting.add(task.id));
-      return looks;
-    }
     const { restarts, restartedAtMs } = task;
     const options = {
       ...run,
@@ -111,20 +96,30 @@ export class DrainPass implements Pass {
       restarts: { restarts, restartedAtMs },
       cause: DRAIN_CAUSE,
     };
-    return replaceTask(tx, { old: task, service }, { ...options, startFirst: !stopFirst }) ? looks : "full";
+    return replaceTask(tx, { old: task, service }, { ...options, startFirst: true }) ? 1 : "full";
   }
 }
 
-/** Whether this pass moves the task gracefully. Otherwise it stays or is stopped at once. */
-export function isDrainedGracefully(
+/** Whether a task of a drained node stays for now. This pass moves a service's task once it is running. */
+export function staysInDrain(
+  tx: ReadTx,
   { task, service }: { readonly task: NormalizedTask; readonly service: NormalizedService },
   node: NormalizedNode,
 ): boolean {
+  if (!isDrainedGracefully(task, node)) return false;
+  if (!isJob(service.spec)) {
+    if (isServing(task)) return true;
+    if (isPlaceholder(task) || predecessorOf(tx, task) !== undefined) return false;
+    // It is all that its slot has, possibly because another drain has just stopped its predecessor.
+    if (hasStarted(task) || task.replaces !== "") return true;
+  }
+  return isHeldByVolume(tx, service, task) || !fitsAnyNode(tx, placementRequestOf(tx, task));
+}
+
+function isDrainedGracefully(task: NormalizedTask, node: NormalizedNode): boolean {
   const { availability, drainForce } = node.spec;
   if (availability !== NodeSpec_Availability.DRAIN || drainForce) return false;
-  if (node.status.state === NodeStatus_State.DOWN || !isServing(task)) return false;
-  if (replicasOf(service.spec) === undefined) return false;
-  return meetsPlacement(node, task.spec.placement);
+  return node.status.state !== NodeStatus_State.DOWN && meetsPlacement(node, task.spec.placement);
 }
 
 /** Whether the drain was cancelled before the move completed. */
@@ -145,10 +140,4 @@ function isMoveCancelled(
 
 function isVacating({ description, spec }: NormalizedNode): boolean {
   return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown;
-}
-
-/** Whether enough tasks remain available if one more stops. */
-export function canStopOneMore(tx: ReadTx, service: NormalizedService): boolean {
-  const serving = tx.tasks.byService(service.id).filter(isServing).length;
-  return serving > leastAvailable(service.spec);
 }

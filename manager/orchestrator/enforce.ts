@@ -25,9 +25,9 @@ import { WakeTimes } from "../wake-times.ts";
 import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
-import { isDrainedGracefully } from "./drain.ts";
+import { staysInDrain } from "./drain.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
-import { slotOf, wasAssigned } from "./slots.ts";
+import { slotOf, tasksOnNode, wasAssigned } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -73,7 +73,7 @@ export class EnforcePass implements Pass {
         for (const { id } of tx.services.byName(serviceName)) this.#dirtyServices.add(id);
       return copies.length;
     });
-    const nodesSeen = visit(tx, this.#dirtyNodes, (id) => this.#mark(tx.tasks.byNode(id)));
+    const nodesSeen = visit(tx, this.#dirtyNodes, (id) => this.#mark(tasksOnNode(tx, id)));
     const servicesSeen = visit(tx, this.#dirtyServices, (id) => this.#mark(tx.tasks.byService(id)));
     this.#wakes.moveDue(now, this.#dirtyTasks);
     const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, id, { now, limit }));
@@ -135,7 +135,7 @@ function staysUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService
   // The restart pass handles tasks that exited on their own.
   if (isTerminal(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
-  if (node !== undefined && isDrainedGracefully({ task, service }, node)) return Infinity;
+  if (node !== undefined && staysInDrain(tx, { task, service }, node)) return Infinity;
   return node !== undefined && isFit(tx, node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
 }
 

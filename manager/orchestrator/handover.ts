@@ -1,12 +1,12 @@
 // Stops a task once its standby is placed and prepared, so that a healthy task is never stopped for a successor that
-// cannot start. Standbys are used by stop-first updates and by moves of a task that must be the only writer of its
-// data. The restart pass starts the standby after the task has exited.
+// cannot start. Standbys are used by stop-first updates and by moves in which the two tasks must not
+// overlap. The restart pass starts the standby after the task has exited.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
+import { isMoveCause, leastAvailable } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
@@ -17,7 +17,6 @@ import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
-import { canStopOneMore } from "./drain.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { delayedUntil } from "./restart.ts";
@@ -43,6 +42,8 @@ export class HandoverPass implements Pass {
   readonly #dirty = new Set<string>();
   /** Slots with a replacement in progress, and when the successor's restart delay or its version's probation ends. */
   readonly #open = new Map<string, UnixMs | null>();
+  /** IDs of the services that can spare no task for a move, so that their tasks are counted once per change. */
+  readonly #atMinimum = new Set<string>();
   #hasChanged = false;
 
   constructor(newId: NewId) {
@@ -58,6 +59,7 @@ export class HandoverPass implements Pass {
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     for (const [key, at] of this.#open) if (this.#hasChanged || (at !== null && at <= now)) this.#dirty.add(key);
+    if (this.#hasChanged) this.#atMinimum.clear();
     this.#hasChanged = false;
     return visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit }))
       ? earlier([...this.#open.values()])
@@ -84,7 +86,12 @@ export class HandoverPass implements Pass {
     if (standby.cause === UPDATE_CAUSE && isOutdated(tx, standby, service)) return 1;
     const handover = { service, standby, outgoing };
     if (due > run.now || !isPrepared(tx, handover)) return 1;
-    if (!mayStopNow(tx, handover)) return tx.tasks.byService(service.id).length;
+    const isMove = isMoveCause(standby.cause) && !isOnDownNode(tx, outgoing);
+    if (isMove && this.#atMinimum.has(service.id)) return 1;
+    if (!mayStopNow(tx, handover)) {
+      if (isMove) this.#atMinimum.add(service.id);
+      return tx.tasks.byService(service.id).length;
+    }
     const until = sparedUntil(tx, { current: standby, outgoing }, run.now);
     if (until === undefined) return stopTask(tx, outgoing, run.limit) ? 1 : "full";
     this.#open.set(key, until);
@@ -94,14 +101,16 @@ export class HandoverPass implements Pass {
 
 function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
   if (!wasAssigned(standby)) return stopsUnprepared(tx, standby) && !isHeldByVolume(tx, service, outgoing);
-  const isUp = tx.nodes.get(standby.nodeId)?.status.state === NodeStatus_State.READY;
+  const node = tx.nodes.get(standby.nodeId);
+  const isUp = node?.status.state === NodeStatus_State.READY && !node.description.shuttingDown;
   return isUp && (standby.status.state === TaskState.READY || standby.status.state === TaskState.STARTING);
 }
 
 /** Whether the service can do without one more task. */
 function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
   if (isOnDownNode(tx, outgoing)) return true;
-  if (standby.cause === DRAIN_CAUSE) return canStopOneMore(tx, service);
+  if (isMoveCause(standby.cause))
+    return tx.tasks.byService(service.id).filter(isServing).length > leastAvailable(service.spec);
   if (standby.cause !== UPDATE_CAUSE) return true;
   return !isPaused(service.updateStatus) && isWithinParallelism(tx, service, standby);
 }

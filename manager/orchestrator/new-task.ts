@@ -6,7 +6,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
 import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
-import { usesStandby } from "../../proto/model/service/move-plan.ts";
+import { isMoveCause, usesStandby } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
@@ -114,7 +114,11 @@ export function replaceTask(
     return stopTask(tx, old, options.limit);
   const like = options.like ?? (options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old));
   const ofUpdate = like === undefined ? causeOf(tx, old, service) : "";
-  const mayRunOn = !hasStaticAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
+  const mayRunOn =
+    isMoveCause(options.cause) ||
+    !hasStaticAddress(service, old) ||
+    usesStandby(service.spec) ||
+    isHeldByVolume(tx, service, old);
   // A move without a cause is forced. Any other move to a new version waits until that version is prepared.
   const isUntried = ofUpdate !== "" && options.cause !== undefined && tx.allows(STANDBYS);
   const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));

@@ -9,11 +9,13 @@ import type { NormalizedService, NormalizedTask } from "../../proto/model/object
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
-import { whyImmovable, nextMove } from "../placement/rebalance.ts";
+import { whyImmovable, nextMove } from "../rebalance/plan.ts";
+import { predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
+import { isTerminatedOrLost } from "./slots.ts";
 import { progressAt } from "./update/failure.ts";
 
 /** A move is abandoned if the new task is not running this long after its creation or its last pull progress. */
@@ -33,9 +35,11 @@ export class RebalancePass implements Pass {
   #book: LoadBook | undefined;
   /** IDs of services with requested or automatic moves, or whose last move is in progress. */
   readonly #moving = new Set<string>();
-  readonly #dirty = new Set<string>();
+  #dirty = new Set<string>();
   /** IDs of replacement tasks that are not running yet. */
   readonly #coming = new Set<string>();
+  /** The ID of the task that moved last. */
+  #movedId = "";
   readonly #wakes = new WakeTimes();
 
   constructor(newId: NewId) {
@@ -51,13 +55,15 @@ export class RebalancePass implements Pass {
       if (isStarting) this.#moving.add(event.object.serviceId);
       if (this.#moving.has(event.object.serviceId)) this.#dirty.add(event.object.serviceId);
       if (isStarting) this.#coming.add(event.object.id);
-      else if (this.#coming.delete(event.object.id)) this.#retry();
+      else if (this.#coming.delete(event.object.id) || event.object.id === this.#movedId) this.#retry();
     }
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     this.#wakes.moveDue(now, this.#dirty);
     if (this.#dirty.size === 0) return this.#wakes.next();
+    // Services take their turns in the same order as in a plan.
+    this.#dirty = new Set([...this.#dirty].sort());
     const book = this.#moving.size === 0 ? undefined : (this.#book ?? LoadBook.unread(tx));
     this.#book = book;
     if (book?.sync(tx) === false) return now;
@@ -96,23 +102,31 @@ export class RebalancePass implements Pass {
     // Wait for any other activity. A task or service event will signal its end.
     if (whyImmovable(service, tasks) !== undefined || movesStopFirst(service.spec)) return looks;
     if (this.#coming.size > 0) return looks;
-    const due = dueAt(service);
+    const due = Math.max(dueAt(service), this.#roomFreeAt(tx, service));
     if (due > run.now) {
       this.#wakes.set(id, due);
       return looks;
     }
-    const move = nextMove(run.book, { service, tasks, view: tx });
+    const move = nextMove(run.book, { service, tasks, view: tx, now: run.now });
     if (move === undefined) return this.#end(tx, service, run) ? looks : "full";
     const begun = { ...service, movesLeft: Math.max(0, service.movesLeft - 1), movedAtMs: run.now };
     if (!tx.fits(run.limit, [begun, move.task, { id: `${move.task.id}-next` }])) return "full";
     const { restarts, restartedAtMs } = move.task;
     const next = this.#newId();
     this.#coming.add(next);
+    this.#movedId = move.task.id;
     const { limit, now } = run;
     const options = { limit, now, id: next, delayMs: 0, restarts: { restarts, restartedAtMs } };
     tx.services.update(begun);
     replaceTask(tx, { old: move.task, service: begun }, { ...options, startFirst: true, cause: REBALANCE_CAUSE });
     return looks;
+  }
+
+  /** A service waits for another's moved task to exit, because it may need that room. */
+  #roomFreeAt(tx: WriteTx, service: NormalizedService): UnixMs {
+    const moved = tx.tasks.get(this.#movedId);
+    if (moved === undefined || moved.serviceId === service.id || wantsToRun(moved.desiredState)) return 0;
+    return isTerminatedOrLost(tx, moved) ? 0 : moved.meta.updatedAtMs + MOVE_MS_MAX;
   }
 
   /** Abandons a replacement that does not start in time, because its node was evidently not a better choice. */
@@ -126,7 +140,10 @@ export class RebalancePass implements Pass {
       this.#wakes.set(service.id, until);
       return true;
     }
-    return stopTask(tx, coming, run.limit) && this.#end(tx, service, run);
+    if (predecessorOf(tx, coming) !== undefined) return stopTask(tx, coming, run.limit) && this.#end(tx, service, run);
+    // The slot has no other task, so this one stays, but no longer delays other services.
+    if (this.#coming.delete(coming.id)) this.#retry();
+    return this.#end(tx, service, run);
   }
 
   /** Cancels the service's remaining requested moves. */

@@ -117,12 +117,12 @@ export class RestartPass implements Pass {
       this.#blocked.add(key);
       return 1;
     }
-    if (lacksStaticAddress(current)) return this.#withAddress(tx, { task: current, service }, run) ? 1 : "full";
     const at = startsAt(tx, current, run.now);
     if (at > run.now) {
       if (at !== Infinity) this.#wakes.set(key, at);
       return 1;
     }
+    if (lacksStaticAddress(current)) return this.#withAddress(tx, { task: current, service }, run) ? 1 : "full";
     const raised = { ...current, desiredState: TaskState.RUNNING };
     if (!tx.fits(run.limit, [raised])) return "full";
     tx.tasks.update(raised);

@@ -41,6 +41,13 @@ function inOrder(a: Slot, b: Slot): number {
   return a.current.nodeId < b.current.nodeId ? -1 : 1;
 }
 
+/** The order is that of the slots, so that tasks compete for room in the same order as in a plan. */
+export function tasksOnNode(tx: ReadTx, nodeId: string): readonly NormalizedTask[] {
+  return tx.tasks
+    .byNode(nodeId)
+    .toSorted((a, b) => (a.serviceId === b.serviceId ? a.slot - b.slot : a.serviceId < b.serviceId ? -1 : 1));
+}
+
 /** Returns one slot by name or key, or undefined if all its tasks have desired state REMOVE. */
 export function slotOf(tx: ReadTx, slot: SlotName | string): Slot | undefined {
   return slotOfTasks(tx.tasks.bySlot(slot));

@@ -6,19 +6,22 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
+import type { ReadTx } from "../store/tx.ts";
 import { PreferenceTree } from "./preference-tree.ts";
 import type { ChooserInput, Chooser } from "./chooser.ts";
+import { eligibilityOf } from "./eligibility.ts";
 import { type Filter, type PlacementRequest, acceptsAll, explainNoSuitableNode, filtersFor } from "./filters.ts";
 import { LevelSpread } from "./level-spread.ts";
 import type { LoadBook } from "./load-book.ts";
-import type { NodeLoad } from "./node-load.ts";
+import { NodeLoad } from "./node-load.ts";
 
 export function chooserFor(choice: ChooserInput): Chooser {
   const { book, request, filters } = choice;
-  const { placement, task } = request;
+  const { isPlanned = false, placement, reservedOn, task } = request;
   if (task.slot === 0) return new OwnNode(book.get(task.nodeId), filters);
+  if (reservedOn !== undefined) return new OwnNode(book.get(reservedOn), filters);
   const isPlain = placement.preferences.length === 0 && placement.strategy === Placement_Strategy.SPREAD;
-  return isPlain ? new LevelSpread(choice) : new PreferenceTree(choice);
+  return isPlain && !isPlanned ? new LevelSpread(choice) : new PreferenceTree(choice);
 }
 
 /** Applies the task's strategy and preferences to nodes that are known to fit. */
@@ -28,7 +31,18 @@ export function chooseAmong(loads: readonly NodeLoad[], choice: Omit<ChooserInpu
   return chooserFor({ ...choice, filters }).next();
 }
 
-/** Offers only the node that a global task belongs to. */
+/** For callers without a load book. It reads only the tasks of eligible nodes, until one has room. */
+export function fitsAnyNode(tx: ReadTx, request: PlacementRequest): boolean {
+  const filters = filtersFor(request);
+  const { includes } = eligibilityOf(filters);
+  return tx.nodes
+    .all()
+    .some(
+      (node) => includes(new NodeLoad(node, [])) && acceptsAll(filters, new NodeLoad(node, tx.tasks.byNode(node.id))),
+    );
+}
+
+/** Offers only the node that the task belongs to. */
 class OwnNode implements Chooser {
   readonly looks = 1;
   readonly #load: NodeLoad | undefined;

@@ -49,8 +49,12 @@ export interface Filter {
 export interface PlacementRequest {
   readonly task: NormalizedTask;
   readonly placement: Placement;
-  /** A node that takes the task even while drained or paused, because a failed volume move stopped it there. */
+  /** A node that takes the task even while drained or paused, because its predecessor stopped for that. */
   readonly returnsTo?: string | undefined;
+  /** The node on which room is reserved for the task. */
+  readonly reservedOn?: string | undefined;
+  /** Whether a plan may have named its node. Ties are then decided by node ID, not by the order of earlier placements. */
+  readonly isPlanned?: boolean;
   /** The name of an encrypted network that the task is on. */
   readonly encryptedNetwork?: string | undefined;
 }

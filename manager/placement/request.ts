@@ -1,12 +1,16 @@
 // Selects the placement settings by which a pending task is scheduled.
 
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { isMoveCause } from "../../proto/model/service/move-plan.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
-import { hasMoveFailed } from "../../proto/model/volume/move.ts";
+import { hasMoveFailed, isMoveActive } from "../../proto/model/volume/move.ts";
+import { mountSourceForSlot } from "../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
 import type { PlacementRequest } from "./filters.ts";
 import { isPausedByMove } from "./move-pause.ts";
+import { addresslessStandbyOf } from "./standby.ts";
 
 /** An update that waited for a volume move replaces the move's pending task within this time after the failure. */
 const RETURN_WINDOW_MS = 60_000;
@@ -20,12 +24,32 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
   const isOwn =
     service === undefined ||
     (task.specVersion !== service.specVersion && (isUpdateHeld(service.updateStatus) || isPausedByMove(tx, service)));
+  const reservedOn = addresslessStandbyOf(tx, task)?.nodeId;
   return {
     task,
     placement: isOwn ? task.spec.placement : service.spec.task.placement,
-    returnsTo: sourceOf(tx, task),
+    returnsTo: reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task),
+    reservedOn,
+    isPlanned: isPlanned(tx, task),
     encryptedNetwork: encryptedNetworkOf(tx, task),
   };
+}
+
+/** Whether this is the first attempt of a drain or rebalance. A forced drain's replacements have no cause. */
+function isPlanned(tx: ReadTx, task: NormalizedTask): boolean {
+  if (isMoveCause(task.cause)) return task.quickFailures === 0;
+  const previous = tx.tasks.bySlot(task).find(({ generation }) => generation === task.generation - 1);
+  return tx.nodes.get(previous?.nodeId ?? "")?.spec.availability === NodeSpec_Availability.DRAIN;
+}
+
+/** Returns the target of the committed volume move that stopped the slot's task, which can no longer go back. */
+function targetOf(tx: ReadTx, task: NormalizedTask): string | undefined {
+  if (tx.volumeMoves.count() === 0 || task.replaces !== "") return undefined;
+  const names = task.spec.container.mounts.map((mount) => mountSourceForSlot(mount, task));
+  return tx.volumeMoves
+    .all()
+    .filter((move) => move.committed && isMoveActive(move) && move.services.includes(task.serviceName))
+    .find(({ volumes }) => volumes.some((name) => names.includes(name)))?.targetNodeId;
 }
 
 /** Returns the source of the failed volume move that stopped the slot's task. A slot returns there only once. */

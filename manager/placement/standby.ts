@@ -5,8 +5,10 @@ import { STANDBYS } from "../../proto/model/features.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort, printPort } from "../../proto/model/network/port.ts";
+import { isMoveCause, movesStopFirst } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan } from "../../proto/model/service/update-plan.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
 import { NodeLoad } from "./node-load.ts";
@@ -23,7 +25,10 @@ export function predecessorOf(tx: ReadTx, { replaces }: NormalizedTask): Normali
 export function stopsBefore(tx: ReadTx, service: NormalizedService, task: NormalizedTask): NormalizedTask | undefined {
   const predecessor = predecessorOf(tx, task);
   if (predecessor === undefined) return undefined;
-  const isOrdered = task.cause === UPDATE_CAUSE && !currentPlan(service).startFirst;
+  const isOrdered =
+    task.cause === UPDATE_CAUSE
+      ? !currentPlan(service).startFirst
+      : isMoveCause(task.cause) && movesStopFirst(service.spec);
   const mustWait =
     isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || sharesExclusiveResource(task, predecessor);
   return mustWait || hasBorrowedRoom(tx, task, predecessor) ? predecessor : undefined;
@@ -48,7 +53,17 @@ export function displacedPredecessor(tx: ReadTx, task: NormalizedTask): Normaliz
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.desiredState !== TaskState.READY) return undefined;
   const predecessor = stopsBefore(tx, service, task);
-  return predecessor === undefined || cannotPrepareBeside(tx, task, predecessor) ? undefined : predecessor;
+  const displaced = predecessor ?? addresslessStandbyOf(tx, task);
+  return displaced === undefined || cannotPrepareBeside(tx, task, displaced) ? undefined : displaced;
+}
+
+/** Returns the move's standby that this task repeats with the static address. The task inherits its room. */
+export function addresslessStandbyOf(tx: ReadTx, task: NormalizedTask): NormalizedTask | undefined {
+  if (!isMoveCause(task.cause) || staticNetworks(task).length === 0) return undefined;
+  return tx.tasks
+    .bySlot(task)
+    .filter(({ desiredState, replaces }) => desiredState === TaskState.REMOVE && replaces === task.replaces)
+    .find((other) => other.nodeId !== "" && !isTerminal(other.status.state) && !isOnDownNode(tx, other));
 }
 
 /**

@@ -67,6 +67,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "why",
   "planService",
   "planDrain",
+  "planNodeUpdate",
   "watch",
   "watchDeployment",
   "logs",

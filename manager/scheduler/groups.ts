@@ -4,6 +4,10 @@
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
+import { lacksStaticAddress, staticNetworks } from "../placement/standby.ts";
+
+/** Groups with a lower turn are processed first. */
+type Turn = 0 | 1 | 2 | 3;
 
 export interface Group {
   readonly key: string;
@@ -13,8 +17,7 @@ export interface Group {
   readonly parked: Set<string>;
   /** The tasks have an affinity for other services, so any placement may unblock them. */
   readonly isAttracted: boolean;
-  /** The tasks replace ones with a local volume, and may need the resources that those just released. */
-  readonly isReturning: boolean;
+  readonly turn: Turn;
 }
 
 export class Groups {
@@ -24,21 +27,16 @@ export class Groups {
   /** Parked groups with an affinity for other services, which are retried after every placement. */
   readonly #attracted = new Set<Group>();
   readonly #groupOf = new Map<string, Group>();
-  /** Groups that return to their data are processed first. */
-  readonly #dirtyFirst = new Set<Group>();
-  readonly #dirty = new Set<Group>();
-  /** Groups that depend on other services are processed last. */
-  readonly #dirtyLast = new Set<Group>();
+  /** Indexed by turn. */
+  readonly #dirty = [new Set<Group>(), new Set<Group>(), new Set<Group>(), new Set<Group>()] as const;
 
   hasDirty(): boolean {
-    return this.#dirtyFirst.size > 0 || this.#dirty.size > 0 || this.#dirtyLast.size > 0;
+    return this.#dirty.some(({ size }) => size > 0);
   }
 
   /** Yields the dirty groups, skipping any that is cleaned during the iteration. */
   *dirty(): Generator<Group> {
-    yield* this.#dirtyFirst;
-    yield* this.#dirty;
-    yield* this.#dirtyLast;
+    for (const groups of this.#dirty) yield* groups;
   }
 
   isParked({ id }: NormalizedTask): boolean {
@@ -52,9 +50,7 @@ export class Groups {
     let group = this.#groups.get(key);
     if (group === undefined) {
       const isAttracted = task.spec.placement.affinities.some((text) => !text.includes("!="));
-      const isReturning =
-        task.generation > 1 && task.spec.container.mounts.some((mount) => storageKindOf(mount) === "local");
-      group = { key, waiting: new Set(), parked: new Set(), isAttracted, isReturning };
+      group = { key, waiting: new Set(), parked: new Set(), isAttracted, turn: turnOf(task, isAttracted) };
       this.#groups.set(key, group);
     }
     this.#groupOf.set(task.id, group);
@@ -97,9 +93,7 @@ export class Groups {
   }
 
   clean(group: Group): void {
-    this.#dirtyFirst.delete(group);
-    this.#dirty.delete(group);
-    this.#dirtyLast.delete(group);
+    this.#dirty[group.turn].delete(group);
   }
 
   #unparked(group: Group): void {
@@ -108,9 +102,18 @@ export class Groups {
   }
 
   #mark(group: Group): void {
-    if (group.isReturning) this.#dirtyFirst.add(group);
-    else (group.isAttracted ? this.#dirtyLast : this.#dirty).add(group);
+    this.#dirty[group.turn].add(group);
   }
+}
+
+/**
+ * A standby that is recreated with its static address, and then a task that returns to a local volume, need the room that
+ * their slot has just released. Tasks that depend on other services come last.
+ */
+function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
+  if (task.replaces !== "" && staticNetworks(task).length > 0 && !lacksStaticAddress(task)) return 0;
+  if (task.generation > 1 && task.spec.container.mounts.some((mount) => storageKindOf(mount) === "local")) return 1;
+  return isAttracted ? 3 : 2;
 }
 
 /**

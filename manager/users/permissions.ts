@@ -97,6 +97,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   sendImage: "deploy",
   planService: "deploy",
   planDrain: "admin",
+  planNodeUpdate: "admin",
   watch: "view",
   logs: "deploy",
   exec: "deploy",

@@ -20,7 +20,7 @@ import { type VolumeTask, hasStarted, nextTaskOf, usesOf } from "./uses.ts";
 type Copies = readonly NormalizedVolumeCopy[];
 
 /** The current copies with data of the task's volumes: the designated ones first, and then the oldest. */
-function copiesWithData(tx: ReadTx, service: NormalizedService, task: VolumeTask): Copies {
+export function copiesWithData(tx: ReadTx, service: NormalizedService, task: VolumeTask): Copies {
   const mounts = task.spec.container.mounts.filter((mount) => storageKindOf(mount) === "local");
   if (mounts.length === 0 || isGlobal(service.spec) || !prefersWaiting(tx, service)) return [];
   return mounts

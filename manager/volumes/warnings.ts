@@ -35,11 +35,11 @@ export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonl
   const service = { ...(stored ?? normalizeService(Service.create())), spec };
   const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
   const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
-  const checks = [unavailable, apart, sizedWarnings];
+  const checks = [unavailableWarnings, apart, sizedWarnings];
   return [...new Set(tasks.flatMap((task) => checks.flatMap((check) => check(view, service, task))))];
 }
 
-function unavailable(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
+export function unavailableWarnings(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
   const requirements = awaitedData(view, service, task).filter(({ copies }) => copies.some(({ hasData }) => hasData));
   const obstacle = obstacleOf(view, service, requirements);
   if (obstacle === undefined) return [];

@@ -121,7 +121,13 @@ function neverAssigned(task: NormalizedTask): boolean {
 
 /** A node has capacity for its tasks both before and after its standbys replace their predecessors. */
 function checkNode(view: ReadTx, nodeId: string): void {
-  const tasks = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isTerminal(task.status.state));
+  const live = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isTerminal(task.status.state));
+  // A standby that is recreated with its static address takes over its own room.
+  const isRecreated = ({ desiredState, replaces, status }: NormalizedTask): boolean =>
+    desiredState === TaskState.REMOVE &&
+    status.state <= TaskState.READY &&
+    live.some((other) => isStandby(other) && other.replaces === replaces);
+  const tasks = live.filter((task) => !isRecreated(task));
   // A withdrawn standby has not run either.
   const pairs = tasks.filter(
     (task) =>

@@ -2,25 +2,39 @@
 
 import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
+import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
 import type { Context } from "../context.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { nodeRef } from "./ref.ts";
 
+interface ChangeOptions {
+  readonly ref: string;
+  /** Whether to return warnings about the services that the change leaves without a node. */
+  readonly warns?: boolean;
+  /** Further nodes to drain in the same step. */
+  readonly drainWith?: readonly string[];
+}
+
 /** Returns the node as it was before the update. `change` returns undefined if there is nothing to do. */
 export async function changeNode(
   context: Context,
-  ref: string,
+  { ref, warns = false, drainWith = [] }: ChangeOptions,
   change: (node: NormalizedNode) => Partial<NodeSpec> | undefined,
-): Promise<{ readonly node: NormalizedNode; readonly isChanged: boolean }> {
+): Promise<{ readonly node: NormalizedNode; readonly isChanged: boolean; readonly warnings: readonly string[] }> {
   const { signal } = context;
   const control = await context.control();
   const named = await nodeRef(context, ref);
   return retryOnConflict(async () => {
     const node = normalizeNode(await control.getNode({ ref: named }, { signal }));
     const changed = change(node);
-    if (changed === undefined) return { node, isChanged: false };
+    if (changed === undefined) return { node, isChanged: false, warnings: [] };
     const { id, meta, spec } = node;
-    await control.updateNode({ id, version: meta.version, spec: { ...spec, ...changed } }, { signal });
-    return { node, isChanged: true };
+    const request = { id, version: meta.version, spec: { ...spec, ...changed } };
+    const warnings = warns ? await optionalWarnings(control.planNodeUpdate(request, { signal })) : [];
+    await control.updateNode(
+      { ...request, ...(drainWith.length > 0 && { drainWith: { refs: [...drainWith] } }) },
+      { signal },
+    );
+    return { node, isChanged: true, warnings };
   });
 }

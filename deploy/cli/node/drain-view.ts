@@ -109,5 +109,7 @@ function reasonOf(move: Move): string {
   if (successor !== undefined && successor.status.error !== "") return successor.status.error;
   if (successor !== undefined && successor.quickFailures > 0)
     return `its replacements keep failing: see "tsswarm why ${taskName(task)}"`;
+  if (successor === undefined && task.jobIteration > 0) return "the job fits on no other node, so it finishes here";
+  if (successor === undefined && task.status.state < TaskState.RUNNING) return "it moves once it has started";
   return waitsForOthers(move) ? "waiting for other tasks to move, to keep the service available" : "";
 }

@@ -1,9 +1,11 @@
 // `tsswarm node drain`: takes nodes out of service, or prints a plan for doing so.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
 import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
+import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
 import { type Context, print, warn } from "../context.ts";
 import { printPlan } from "../service/plan.ts";
 import { movePlanText } from "../volume/move-text.ts";
@@ -26,11 +28,12 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   if (plan) return showPlan(context, refs, { force, moveVolumes });
   const names = new Map<string, string>();
   let movesVolumes = moveVolumes;
-  for (const ref of refs) {
-    const { warnings } = moveVolumes
-      ? await planOf(context, [ref], { force, moveVolumes, warningsOnly: true })
-      : { warnings: await drainWarnings(context, ref, { force }) };
-    const { node } = await changeNode(context, ref, () => ({
+  for (const [index, ref] of refs.entries()) {
+    // The first node's update drains its whole batch. The other updates are for older leaders, and retry failed moves.
+    const batch = index % DRAINED_NODES_MAX === 0 ? refs.slice(index, index + DRAINED_NODES_MAX) : [];
+    const warnings = batch.length === 0 ? [] : await drainWarnings(context, batch, { force, moveVolumes });
+    const drainWith = await Promise.all(batch.slice(1).map((other) => nodeRef(context, other)));
+    const { node } = await changeNode(context, { ref, drainWith }, () => ({
       availability: NodeSpec_Availability.DRAIN,
       drainForce: force,
       drainMovesVolumes: moveVolumes || undefined,
@@ -51,21 +54,14 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   }
 }
 
-/** Returns warnings about the data on the node. Call it before the drain, which may stop the tasks immediately. */
+/** Call it before the drain, which may stop the tasks immediately. */
 export async function drainWarnings(
   context: Context,
-  ref: string,
-  { force }: { readonly force: boolean },
+  refs: readonly string[],
+  { force, moveVolumes = false }: { readonly force: boolean; readonly moveVolumes?: boolean },
 ): Promise<readonly string[]> {
-  const control = await context.control();
-  const request = { refs: [await nodeRef(context, ref)], force, warningsOnly: true };
-  try {
-    return (await control.planDrain(request, { signal: context.signal })).warnings;
-  } catch (error) {
-    // An older daemon or leader does not support this call and does not track volumes.
-    if (isSwarmError(error, "FailedPrecondition")) return [];
-    throw error;
-  }
+  const plan = planOf(context, refs, { force, warningsOnly: true, ...(moveVolumes && { moveVolumes }) });
+  return moveVolumes ? (await plan).warnings : optionalWarnings(plan);
 }
 
 async function planOf(

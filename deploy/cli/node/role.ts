@@ -28,9 +28,10 @@ export async function changeRoles(
 ): Promise<void> {
   const { already, done, role } = ROLE_CHANGES[wanted];
   await forEachRef(context, refs, async (ref) => {
-    const { isChanged, node } = await changeNode(context, ref, ({ spec }) =>
+    const { isChanged, node, warnings } = await changeNode(context, { ref, warns: true }, ({ spec }) =>
       spec.role === role ? undefined : { role },
     );
+    for (const warning of warnings) warn(context, `WARNING: ${warning}`);
     if (isBehindNat(node) && wanted === "manager")
       warn(
         context,

@@ -25,9 +25,9 @@ export async function updateNode(
   const role = options.role === undefined ? undefined : roleOf(options.role);
   if (options.relay === true) await checkDaemonSupports(context, ENCRYPTION);
   const added = labelsOf(options.labelAdd);
-  const warnings =
-    availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, ref, { force: false }) : [];
-  await changeNode(context, ref, ({ spec }) => {
+  const ofDrain =
+    availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, [ref], { force: false }) : [];
+  const { warnings } = await changeNode(context, { ref, warns: true }, ({ spec }) => {
     const labels = { ...spec.labels };
     for (const key of options.labelRm ?? []) {
       if (!(key in labels)) throw new SwarmError("NotFound", `key ${key} doesn't exist in node's labels`);
@@ -44,7 +44,8 @@ export async function updateNode(
       drainMovesVolumes: undefined,
     };
   });
-  for (const warning of warnings) warn(context, warning);
+  for (const warning of ofDrain) warn(context, warning);
+  for (const warning of warnings) if (!ofDrain.includes(warning)) warn(context, `WARNING: ${warning}`);
   print(context, ref);
 }
 

@@ -1,10 +1,12 @@
 // Lists, updates and removes nodes. A role change is only recorded here, and role-manager.ts carries it out.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type {
   ListNodesResponse,
   ListRequest,
+  PlanNodeUpdateResponse,
   RemoveNodeRequest,
   RemoveNodeResponse,
   UpdateNodeRequest,
@@ -16,6 +18,7 @@ import { HELD_KEY_ADVICE, needsRotation, trustedRoots } from "../../../proto/mod
 import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
 import type { Store } from "../../store/store.ts";
@@ -28,12 +31,13 @@ import { paginate } from "../../../proto/rpc/pages.ts";
 import { type ImageServers, imageServerWarnings } from "../images/servers.ts";
 import { mixedVersionWarnings } from "./mixed-versions.ts";
 import { type PathHealth, pathHealth } from "./path-health.ts";
+import { strandedWarnings } from "./stranded.ts";
 import { portConflicts } from "../services/port-conflicts.ts";
 import { resolve } from "../resolve.ts";
 import { restoreWarnings } from "../restore.ts";
 import { compareText } from "../text.ts";
 import { validateNodeSpec } from "../validate/node.ts";
-import { fieldError } from "../validate/fields.ts";
+import { checkNumber, fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 
 export interface NodeDeps {
@@ -118,9 +122,9 @@ export async function updateNode(
   request: UpdateNodeRequest,
 ): Promise<Node> {
   const { store, members } = deps;
-  const { spec } = request;
-  if (spec === undefined) throw fieldError("spec", "a node update needs a complete spec");
-  validateNodeSpec(spec);
+  const spec = validSpecOf(request);
+  const others = request.drainWith?.refs ?? [];
+  checkNumber({ path: "the number of nodes", value: others.length + 1 }, { min: 1, max: DRAINED_NODES_MAX });
   const { id } = findNode(store.view(), request.id);
   await store.update((tx) => {
     const node = findNode(tx, id);
@@ -133,10 +137,29 @@ export async function updateNode(
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
     const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
     tx.nodes.update(next);
+    for (const other of others.map((ref) => findNode(tx, ref)).filter((each) => each.id !== id)) {
+      const { availability, drainForce } = spec;
+      const drained = { ...other.spec, availability, drainForce, drainMovesVolumes: spec.drainMovesVolumes };
+      tx.nodes.update({ ...other, spec: withDrainSetting(drained, other.spec) });
+    }
     if (spec.drainMovesVolumes === true && drainMovesVolumes(next))
       restartDrainMoves(tx, next, () => newId(deps.random));
   });
   return getNode(deps, id);
+}
+
+export function planNodeUpdate(
+  { clock, store }: NodeDeps & { readonly clock: Clock },
+  request: UpdateNodeRequest,
+): PlanNodeUpdateResponse {
+  const node = { ...findNode(store.view(), request.id), spec: validSpecOf(request) };
+  return { warnings: [...strandedWarnings(store.view(), new Map([[node.id, node]]), clock.now())] };
+}
+
+function validSpecOf({ spec }: UpdateNodeRequest): NodeSpec {
+  if (spec === undefined) throw fieldError("spec", "a node update needs a complete spec");
+  validateNodeSpec(spec);
+  return spec;
 }
 
 /** Older clients and Docker's omit `drain_moves_volumes`, which lasts until the drain ends. */
@@ -164,9 +187,10 @@ export async function removeNode(
       throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
     const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
     const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
+    const stranded = strandedWarnings(tx, new Map([[id, undefined]]), tx.atMs);
     tx.nodes.remove(id);
     const homes = lostHomes(tx, tx.volumes.byNode(id)).map((text) => withBackupAges(text, tx.atMs));
-    const warnings = [...homes, ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
+    const warnings = [...homes, ...stranded, ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
     return { id, warnings };
   });
 }

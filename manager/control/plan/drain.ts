@@ -4,6 +4,7 @@ import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/c
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { slotKey } from "../../store/slot-name.ts";
@@ -11,11 +12,11 @@ import type { Store } from "../../store/store.ts";
 import { drainWarnings } from "../../volumes/warnings.ts";
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
+import { strandedWarnings } from "../nodes/stranded.ts";
 import { planDrainMoves, plannedVolumes, withMoves } from "./moves.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "../validate/fields.ts";
 
-const NODES_MAX = 100;
 const WARNINGS_MAX = 200;
 
 export interface PlanDrainDeps extends NodeQueryDeps {
@@ -31,7 +32,7 @@ export async function planDrain(
   { signal }: CallContext,
 ): Promise<PlanServiceResponse> {
   const { playOutDrain, store } = deps;
-  checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: NODES_MAX });
+  checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: DRAINED_NODES_MAX });
   const view = store.view();
   const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
   const drained = nodes.map((node) => ({
@@ -40,6 +41,9 @@ export async function planDrain(
     spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force, drainMovesVolumes: undefined },
   }));
   const warnings = moveVolumes ? [] : drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
+  // A plan shows these in its rows.
+  if (warningsOnly && !moveVolumes)
+    warnings.push(...strandedWarnings(view, new Map(drained.map((node) => [node.id, node])), deps.clock.now()));
   if (warningsOnly || playOutDrain === undefined)
     return { differences: [], tasks: [], warnings, ...(moveVolumes && { moves: { volumes: [] } }) };
   const present = nodes

@@ -2,10 +2,13 @@
 
 import { type PlannedTask, PlannedTask_Action } from "../../../proto/gen/control.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import { isMoveCause } from "../../../proto/model/service/move-plan.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import { compareText } from "../text.ts";
+
+const NEEDED = "too few tasks of its service would be running: lower --min-available";
 
 /**
  * Both lists must have the older task of a slot first. If `holdsBack` is true for a successor that has no node, the
@@ -26,13 +29,15 @@ export function plannedTasks(
     const before = had.findLast(isPlaced) ?? had.at(-1);
     const newest = will.at(-1);
     const isWaiting = newest !== undefined && !isPlaced(newest);
-    const after = isWaiting && holdsBack(newest) ? (will.findLast(isPlaced) ?? newest) : newest;
+    const needed =
+      !isWaiting && isMoveCause(newest?.cause) ? will.find(({ id }) => id === newest?.replaces) : undefined;
+    const after = isWaiting && holdsBack(newest) ? (will.findLast(isPlaced) ?? newest) : (needed ?? newest);
     return {
       action: actionOf({ before, after }),
       name: taskName(any),
       nodeId: before !== undefined && isPlaced(before) ? before.nodeId : "",
       newNodeId: after !== undefined && isPlaced(after) ? after.nodeId : "",
-      error: isWaiting ? newest.status.error : "",
+      error: isWaiting ? newest.status.error : needed === undefined ? "" : NEEDED,
     };
   });
 }

@@ -10,7 +10,7 @@ import { staysWithData } from "../../../proto/model/volume/storage.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { LoadBook } from "../../placement/load-book.ts";
-import { type Move, whyImmovable, planMoves } from "../../placement/rebalance.ts";
+import { type Move, whyImmovable, planMoves } from "../../rebalance/plan.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findService } from "./services.ts";
@@ -41,7 +41,7 @@ export async function rebalance(
   while (!book.sync(store.view())) await clock.sleep(0, signal);
   const view = store.view();
   const services = named.length > 0 ? named : view.services.all().filter(({ spec }) => !movesStopFirst(spec));
-  const moves = planMoves(view, { book, services, max: maxMoves === 0 ? MOVES : maxMoves });
+  const moves = planMoves(view, { book, services, max: maxMoves === 0 ? MOVES : maxMoves, now: clock.now() });
   if (!dryRun) await allow(store, moves);
   const warnings = skipped.map(({ spec }) => `service ${spec.name} is skipped: its tasks stay with their data`);
   return { moves: moves.map(toTaskMove), warnings };

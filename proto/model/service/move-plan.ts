@@ -7,9 +7,16 @@ import { replicasOf } from "./mode.ts";
 import { hasExclusiveData } from "../volume/storage.ts";
 import { updatePlanOf } from "./update-plan.ts";
 
+/** The most nodes that one call plans or drains together. */
+export const DRAINED_NODES_MAX = 100;
+
 /** Task.cause values of replacements created by a drain and by a rebalance. */
 export const DRAIN_CAUSE = "drain";
 export const REBALANCE_CAUSE = "rebalance";
+
+export function isMoveCause(cause: string | undefined): boolean {
+  return cause === DRAIN_CAUSE || cause === REBALANCE_CAUSE;
+}
 
 /** Task.cause of a standby for a task whose data ties it to a node that is down or no longer suitable. */
 export const VOLUME_CAUSE = "volume";

@@ -46,7 +46,7 @@ export async function labelMember(context: Context, nodeId: string, options: Add
   if (options.label === undefined) return;
   const labels = labelsOf(options.label);
   await clusterStep(context, "label", (limited) =>
-    changeNode(limited, nodeId, ({ spec }) =>
+    changeNode(limited, { ref: nodeId }, ({ spec }) =>
       Object.entries(labels).every(([key, value]) => spec.labels[key] === value)
         ? undefined
         : { labels: { ...spec.labels, ...labels } },

@@ -1,6 +1,7 @@
-// The routes for the nodes of the swarm.
+// The routes for the nodes of the swarm. Docker's responses have no field for warnings, so they are logged.
 
 import { normalizeNode } from "../../../../proto/model/objects.ts";
+import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { apiNodeJson } from "../../../docker/json/swarm/api-json.ts";
 import { readNodeSpec } from "../../../docker/json/swarm/read-cluster.ts";
@@ -19,14 +20,18 @@ export const NODE_ROUTES: Routes = {
     const node = normalizeNode(await control.getNode({ ref: request.ref }, request));
     return json(apiNodeJson(node, nodeTlsInfo(await control.getCluster({}, request))(node)));
   },
-  "POST /nodes/{ref}/update": mutationRoute(async (request, { control }) => {
+  "POST /nodes/{ref}/update": mutationRoute(async (request, { control, logger }) => {
     const body = await request.json();
     const { id, spec } = normalizeNode(await control.getNode({ ref: request.ref }, request));
-    await control.updateNode({ id, version: versionOf(request), spec: readNodeSpec(body, spec) }, request);
+    const update = { id, version: versionOf(request), spec: readNodeSpec(body, spec) };
+    const warnings = await optionalWarnings(control.planNodeUpdate(update, request));
+    await control.updateNode(update, request);
+    for (const warning of warnings) logger.warn(warning);
     return empty(200);
   }),
-  "DELETE /nodes/{ref}": mutationRoute(async (request, { control }) => {
-    await control.removeNode({ ref: request.ref, force: request.query.boolean("force") }, request);
+  "DELETE /nodes/{ref}": mutationRoute(async (request, { control, logger }) => {
+    const { warnings } = await control.removeNode({ ref: request.ref, force: request.query.boolean("force") }, request);
+    for (const warning of warnings) logger.warn(warning);
     return empty(200);
   }),
 };

@@ -167,6 +167,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   capsules: { task: "", service: "", nodeRef: "", withLog: false },
   stats: { range: undefined, withServices: true, serviceRefs: [], nodeRefs: [] },
   rebalance: { refs: [], maxMoves: 1, dryRun: true },
+  planNodeUpdate: { id: "node", version: 1, spec: NodeSpec.create() },
   planDrain: { refs: ["n1"], force: false, warningsOnly: false },
   planService: { id: "", spec: webSpec() },
   watch: { kinds: [], serviceId: "", includePresent: true },

@@ -7,7 +7,7 @@ import { assertProperty, fc } from "../../../support/fast-check.ts";
 import { choosePlacement } from "../../../../manager/placement/choose.ts";
 import { filtersFor } from "../../../../manager/placement/filters.ts";
 import { LoadBook } from "../../../../manager/placement/load-book.ts";
-import { planMoves } from "../../../../manager/placement/rebalance.ts";
+import { planMoves } from "../../../../manager/rebalance/plan.ts";
 import { verdictsOf } from "../../../../manager/placement/verdicts.ts";
 import type { GenericResource } from "../../../../proto/gen/specs.ts";
 import {
@@ -166,7 +166,7 @@ test("rebalancing moves nothing onto a node whose disk is nearly full", () => {
   fillDisk(fake, "n2");
   const asked = { book: LoadBook.of(fake.view), services: [...fake.view.services.all()], max: 10 };
   assert.deepEqual(
-    planMoves(fake.view, asked).map(({ to }) => to.id),
+    planMoves(fake.view, { ...asked, now: fake.nowMs }).map(({ to }) => to.id),
     ["n3", "n3"],
   );
 });

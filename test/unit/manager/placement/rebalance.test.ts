@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { rebalance } from "../../../../manager/control/services/rebalance.ts";
-import { planMoves } from "../../../../manager/placement/rebalance.ts";
+import { planMoves } from "../../../../manager/rebalance/plan.ts";
 import { LoadBook } from "../../../../manager/placement/load-book.ts";
 import { NodeSpec_Availability, ServiceSpec, type RebalancePolicy } from "../../../../proto/gen/specs.ts";
 import {
@@ -195,7 +195,7 @@ test("a plan terminates, respects its move limit, and never makes the nodes less
     (replicas, nodes, max) => {
       const fake = crowded(nodes, replicas);
       const services = replicas.map((_, index) => fake.service(`s${index + 1}`));
-      const moves = planMoves(fake.view, { book: LoadBook.of(fake.view), services, max });
+      const moves = planMoves(fake.view, { book: LoadBook.of(fake.view), services, max, now: fake.nowMs });
       assert.ok(moves.length <= max);
       const at = new Map(
         fake.view.tasks.all().map((task) => [task.id, { service: task.serviceId, node: task.nodeId }]),

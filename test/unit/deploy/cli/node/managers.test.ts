@@ -80,6 +80,7 @@ function command(
         ? Promise.reject(new SwarmError("NotFound", `node ${ref} not found`))
         : Promise.resolve(node);
     },
+    planNodeUpdate: () => Promise.resolve({ warnings: [] }),
     updateNode: ({ id, spec }: { readonly id: string; readonly spec: NodeSpec | undefined }) => {
       if (refusal !== undefined && (refused += 1) <= refusals) return Promise.reject(refusal);
       asked.push({ id, role: spec?.role });

@@ -22,6 +22,7 @@ class FakeDaemon {
       const labels = { tier: ++this.reads >= this.changesAtRead ? "new" : "old" };
       return Promise.resolve(Node.create({ id: "n1", meta: { version: this.reads }, spec: { labels } }));
     },
+    planNodeUpdate: () => Promise.resolve({ warnings: [] }),
     updateNode: (): Promise<Node> => {
       this.writes += 1;
       return this.failure ? Promise.reject(new SwarmError(this.failure, "no")) : Promise.resolve(Node.create());

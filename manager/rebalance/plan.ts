@@ -2,6 +2,7 @@
 // If they differ by one, the task goes to the node with fewer tasks overall. Every move reduces the sum of squares, so
 // rebalancing terminates. Pure.
 
+import type { UnixMs } from "../../proto/base/clock.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import {
   type NormalizedNode,
@@ -10,14 +11,17 @@ import {
   normalizeTask,
 } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
-import { mountSourceForSlot, staysWithData, volumePolicyOf } from "../../proto/model/volume/storage.ts";
+import { staysWithData } from "../../proto/model/volume/storage.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { encryptedNetworkOf } from "./encryption.ts";
-import { acceptsAll, filtersFor } from "./filters.ts";
-import type { LoadBook } from "./load-book.ts";
-import type { NodeLoad } from "./node-load.ts";
+import { volumeFilter } from "../volumes/filter.ts";
+import { copiesWithData } from "../volumes/per-node.ts";
+import { chooserFor } from "../placement/choose.ts";
+import { filtersFor } from "../placement/filters.ts";
+import type { LoadBook } from "../placement/load-book.ts";
+import type { NodeLoad } from "../placement/node-load.ts";
+import { placementRequestOf } from "../placement/request.ts";
 
 export interface Move {
   readonly task: NormalizedTask;
@@ -49,47 +53,51 @@ export function nextMove(
     service,
     tasks,
     view,
-  }: { readonly service: NormalizedService; readonly tasks: readonly NormalizedTask[]; readonly view: ReadTx },
+    now,
+  }: {
+    readonly service: NormalizedService;
+    readonly tasks: readonly NormalizedTask[];
+    readonly view: ReadTx;
+    readonly now: UnixMs;
+  },
 ): Move | undefined {
-  const up = tasks.filter(isServing);
+  const up = tasks.filter(isServing).sort((a, b) => a.slot - b.slot);
   const [sample] = up;
   if (sample === undefined) return undefined;
   const fuller = fullerOf(service.id);
   const sources = [...new Set(up.map(({ nodeId }) => nodeId))].flatMap((id) => book.get(id) ?? []).sort(fuller);
-  const { placement } = service.spec.task;
-  const filters = filtersFor({
-    task: { ...sample, nodeId: "" },
-    placement,
-    encryptedNetwork: encryptedNetworkOf(view, sample),
-  });
-  let target: NodeLoad | undefined;
-  for (const load of book.all()) {
-    if (load.node.description.diskNearlyFull) continue;
-    if ((target === undefined || fuller(load, target) > 0) && acceptsAll(filters, load)) target = load;
-  }
   // The scheduler would put a node's last task back on its data.
-  const mounts = volumePolicyOf(view.clusters.all()[0], service.spec) === "wait" ? sample.spec.container.mounts : [];
-  const copies = mounts.flatMap((mount) => view.volumes.byName(mountSourceForSlot(mount, sample)));
-  const filled = new Set(copies.filter(({ hasData, shared }) => hasData && !shared).map(({ nodeId }) => nodeId));
+  const filled = new Set(copiesWithData(view, service, sample).map(({ nodeId }) => nodeId));
   const source = sources.find((load) => load.tasksOf(service.id) > 1 || !filled.has(load.node.id));
-  if (source === undefined || target === undefined || source === target) return undefined;
+  const task = up.find(({ nodeId }) => nodeId === source?.node.id);
+  if (source === undefined || task === undefined) return undefined;
+  const successor = { ...task, nodeId: "", replaces: "", meta: { ...task.meta, createdAtMs: now } };
+  const request = { ...placementRequestOf(view, successor), isPlanned: true };
+  const general = filtersFor(request);
+  const filters = general.concat(volumeFilter({ tx: view, book, task: successor, filters: general }) ?? []);
+  const target = chooserFor({ book, request, filters, now }).next();
+  if (target === undefined || target.node.description.diskNearlyFull) return undefined;
   const reason = reasonOf(service, { source, target });
-  const task = up.find(({ nodeId }) => nodeId === source.node.id);
-  return reason === undefined || task === undefined ? undefined : { task, from: source.node, to: target.node, reason };
+  return reason === undefined ? undefined : { task, from: source.node, to: target.node, reason };
 }
 
-/** Plans up to `max` consecutive moves for these services, applying each to the book. */
+/** Plans up to `max` consecutive moves for these services in the order of their IDs, applying each to the book. */
 export function planMoves(
   view: ReadTx,
-  requested: { readonly book: LoadBook; readonly services: readonly NormalizedService[]; readonly max: number },
+  requested: {
+    readonly book: LoadBook;
+    readonly services: readonly NormalizedService[];
+    readonly max: number;
+    readonly now: UnixMs;
+  },
 ): readonly Move[] {
-  const { book, services, max } = requested;
+  const { book, services, max, now } = requested;
   const moves: Move[] = [];
-  for (const service of services) {
+  for (const service of [...new Set(services)].sort((a, b) => (a.id < b.id ? -1 : 1))) {
     let tasks = view.tasks.byService(service.id);
     if (whyImmovable(service, tasks) !== undefined) continue;
     while (moves.length < max) {
-      const move = nextMove(book, { service, tasks, view });
+      const move = nextMove(book, { service, tasks, view, now });
       if (move === undefined) break;
       moves.push(move);
       const moved = normalizeTask({ ...move.task, nodeId: move.to.id });

@@ -1,0 +1,55 @@
+// Checks that a drain without `--force`, or a rebalance, stops a started task only for a successor that has a node.
+
+import type { ReadTx } from "../../manager/store/tx.ts";
+import { awaitedRestore } from "../../manager/volumes/backups/restores.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { isPausing } from "../../proto/model/volume/move.ts";
+
+export class DrainChecks {
+  #version = 0;
+  /** IDs of the tasks that had to keep running after the previous commit. */
+  #guarded: readonly string[] = [];
+
+  /** Call it after every commit. Returns the violation, if any. */
+  look(view: ReadTx): string | undefined {
+    if (view.version <= this.#version) return undefined;
+    this.#version = view.version;
+    const stranded = this.#guarded.flatMap((id) => view.tasks.get(id) ?? []).find((task) => isStranded(view, task));
+    this.#guarded = view.tasks
+      .all()
+      .filter((task) => task.desiredState === TaskState.RUNNING && isGuarded(view, task))
+      .map(({ id }) => id);
+    return (
+      stranded &&
+      `task ${stranded.serviceName}.${stranded.slot} (${stranded.id}) is stopped on ${stranded.nodeId}, although its successor has no node`
+    );
+  }
+}
+
+function isGuarded(view: ReadTx, { jobIteration, nodeId, slot, spec, status }: NormalizedTask): boolean {
+  if (slot === 0 || jobIteration > 0 || status.state < TaskState.STARTING || isTerminal(status.state)) return false;
+  const node = view.nodes.get(nodeId);
+  if (node === undefined || node.status.state === NodeStatus_State.DOWN) return false;
+  return !node.spec.drainForce && meetsPlacement(node, spec.placement);
+}
+
+function isStranded(view: ReadTx, task: NormalizedTask): boolean {
+  if (task.desiredState !== TaskState.SHUTDOWN || !isGuarded(view, task)) return false;
+  const others = view.tasks.bySlot(task).filter(({ desiredState }) => wantsToRun(desiredState));
+  // Scaling down leaves no successor, and an update replaces a task that is not running without waiting.
+  if (others.length === 0 || others.some(({ nodeId }) => nodeId !== "")) return false;
+  if (task.status.state !== TaskState.RUNNING && others.some(({ cause }) => cause === "update")) return false;
+  if (isStoppedForVolume(view, task)) return false;
+  const isDrained = view.nodes.get(task.nodeId)?.spec.availability === NodeSpec_Availability.DRAIN;
+  return isDrained || others.some(({ cause }) => cause === "rebalance");
+}
+
+/** The successor gets its node when the volume is ready. */
+function isStoppedForVolume(view: ReadTx, task: NormalizedTask): boolean {
+  const isMoved = view.volumeMoves.all().some((move) => isPausing(move) && move.services.includes(task.serviceName));
+  return isMoved || awaitedRestore(view, task) !== undefined;
+}
