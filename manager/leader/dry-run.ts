@@ -11,6 +11,10 @@ import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { drainMovesVolumes, isMoveActive } from "../../proto/model/volume/move.ts";
+import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
+import type { DrainOutcome } from "../control/plan/drain.ts";
+import { finishMoveJobs } from "./dry-run-jobs.ts";
 import { leaderPasses } from "./reconcile-loop.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -42,23 +46,31 @@ export async function simulateService(
   return simulation.play(signal);
 }
 
-/** Returns the desired tasks of the services that have tasks on `nodes`, after `nodes` replace the stored ones. */
+/** Returns what happens after `nodes` replace the stored ones. */
 export async function simulateDrain(
   options: DryRunOptions,
   nodes: readonly NormalizedNode[],
   signal: AbortSignal,
-): Promise<readonly NormalizedTask[]> {
-  const tasks = nodes
-    .flatMap(({ id }) => options.view.tasks.byNode(id))
-    .filter(({ status }) => !isTerminal(status.state));
+): Promise<DrainOutcome> {
+  const { view } = options;
+  // The failed moves of these drains are retried.
+  const retried = nodes.filter(drainMovesVolumes).map(({ id }) => id);
+  const moves = view.volumeMoves.all().filter((move) => isMoveActive(move) || !retried.includes(move.sourceNodeId));
+  const movingIds = moves
+    .filter(isMoveActive)
+    .flatMap(({ sourceNodeId, targetNodeId }) => [sourceNodeId, targetNodeId]);
+  const tasks = [...new Set([...nodes.map(({ id }) => id), ...movingIds])].flatMap((id) => view.tasks.byNode(id));
   const simulation = new Simulation(options, new Set(tasks.map(({ serviceId }) => serviceId)));
+  simulation.addMoves(moves);
   await simulation.fill(signal);
   await simulation.catchUp(signal);
   for (const node of nodes) simulation.putNode(node);
-  return simulation.play(signal);
+  return { tasks: await simulation.play(signal), moves: [...simulation.moves.values()] };
 }
 
 class Simulation {
+  /** The last state of each move that changed, keyed by ID. The passes remove old records. */
+  readonly moves = new Map<string, NormalizedVolumeMove>();
   readonly #options: DryRunOptions;
   readonly #tables = new Tables();
   readonly #transactions = new Transactions(this.#tables);
@@ -111,6 +123,13 @@ class Simulation {
     );
   }
 
+  addMoves(moves: readonly NormalizedVolumeMove[]): void {
+    const { rows } = this.#tables;
+    for (const move of moves) rows.volumeMove.put(move.id, move);
+    if (moves.some(isMoveActive))
+      for (const job of this.#options.view.volumeJobs.all()) rows.volumeJob.put(job.id, job);
+  }
+
   /** Lets the passes work off the copied objects, so that they handle the next change in the leader's order. */
   async catchUp(signal: AbortSignal): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
@@ -143,7 +162,7 @@ class Simulation {
   async play(signal: AbortSignal): Promise<readonly NormalizedTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
-      const stepped = this.#transact((tx) => this.#step(tx));
+      const stepped = this.#transact((tx) => this.#step(tx) || finishMoveJobs(tx));
       if (!changed && !stepped && (next === null || next > this.#now)) {
         if (next === null || !this.#isInProgress()) break;
         this.#now = next;
@@ -153,11 +172,12 @@ class Simulation {
     return this.#desiredTasks();
   }
 
-  /** Whether an update or a task is waiting for a timer. The outcome of a traffic canary cannot be simulated. */
+  /** Whether an update, move or task is waiting for a timer. The outcome of a traffic canary cannot be simulated. */
   #isInProgress(): boolean {
     const statuses = [...this.#serviceIds].map((id) => this.#tables.rows.service.get(id)?.updateStatus);
     if (statuses.some((status) => isUpdateInProgress(status) && pendingCanary(status) === undefined)) return true;
-    return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);
+    if (this.moves.values().some(isMoveActive)) return true;
+    return this.#desiredTasks().some(({ notBeforeMs }) => notBeforeMs > this.#now);
   }
 
   /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */
@@ -183,7 +203,9 @@ class Simulation {
 
   #transact<T>(action: (tx: WriteTx) => T): T {
     const answer = action(this.#transactions.begin({ version: 0, atMs: this.#now }));
-    this.#runner.observe(this.#transactions.close());
+    const events = this.#transactions.close();
+    this.#runner.observe(events);
+    for (const event of events) if (event.kind === "volumeMove") this.moves.set(event.object.id, event.object);
     return answer;
   }
 

@@ -24,6 +24,7 @@ import type { SimProcess } from "./process.ts";
 import { Registers, swapModel } from "./registers.ts";
 import { Releases } from "./releases.ts";
 import { Scheduler } from "./scheduler.ts";
+import { DrainChecks } from "./drain-checks.ts";
 import { ServiceChecks, restProblem } from "./service-checks.ts";
 import { WORKERS, createBallast, createWorkers } from "./initial-objects.ts";
 import { traceLogger } from "./trace-logger.ts";
@@ -84,6 +85,7 @@ class Simulation {
   readonly #networkState: NetworkState = { ...CALM };
   readonly #registers: Registers;
   readonly #serviceChecks = new ServiceChecks();
+  readonly #drainChecks = new DrainChecks();
   readonly #workload: Workload;
   readonly #agents: SimAgent[] = [];
   readonly #machines: Machine[] = [];
@@ -420,7 +422,7 @@ class Simulation {
     try {
       checkClusterInvariants(store.view());
       this.#workload.look?.(store.view());
-      const problem = this.#serviceChecks.look(store.view());
+      const problem = this.#serviceChecks.look(store.view()) ?? this.#drainChecks.look(store.view());
       this.#checks.check(problem === undefined, () => problem ?? "");
     } catch (error) {
       this.#checks.fail(errorText(error));

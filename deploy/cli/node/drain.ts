@@ -29,7 +29,7 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   const names = new Map<string, string>();
   let movesVolumes = moveVolumes;
   for (const [index, ref] of refs.entries()) {
-    // The first node's update drains its whole batch. The other updates are for older leaders, and retry failed moves.
+    // The first node's update drains its whole batch. The other updates are for older leaders.
     const batch = index % DRAINED_NODES_MAX === 0 ? refs.slice(index, index + DRAINED_NODES_MAX) : [];
     const warnings = batch.length === 0 ? [] : await drainWarnings(context, batch, { force, moveVolumes });
     const drainWith = await Promise.all(batch.slice(1).map((other) => nodeRef(context, other)));

@@ -143,7 +143,7 @@ export async function updateNode(
       tx.nodes.update({ ...other, spec: withDrainSetting(drained, other.spec) });
     }
     if (spec.drainMovesVolumes === true && drainMovesVolumes(next))
-      restartDrainMoves(tx, next, () => newId(deps.random));
+      for (const ref of [id, ...others]) restartDrainMoves(tx, findNode(tx, ref), () => newId(deps.random));
   });
   return getNode(deps, id);
 }

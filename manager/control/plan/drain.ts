@@ -6,6 +6,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import type { Store } from "../../store/store.ts";
@@ -13,16 +14,22 @@ import { drainWarnings } from "../../volumes/warnings.ts";
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { strandedWarnings } from "../nodes/stranded.ts";
-import { planDrainMoves, plannedVolumes, withMoves } from "./moves.ts";
+import { planDrainMoves, plannedVolumes } from "./moves.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "../validate/fields.ts";
 
 const WARNINGS_MAX = 200;
 
+export interface DrainOutcome {
+  /** The desired tasks of the services that had tasks on the nodes. */
+  readonly tasks: readonly NormalizedTask[];
+  readonly moves: readonly NormalizedVolumeMove[];
+}
+
 export interface PlanDrainDeps extends NodeQueryDeps {
   readonly store: Store;
-  /** Simulates storing these nodes, and returns the resulting desired tasks of the services on them. */
-  readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<readonly NormalizedTask[]>;
+  /** Simulates storing these nodes. */
+  readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<DrainOutcome>;
 }
 
 /** Throws NotFound for an unknown node. */
@@ -37,8 +44,12 @@ export async function planDrain(
   const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
   const drained = nodes.map((node) => ({
     ...node,
-    // The simulation cannot copy volumes.
-    spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force, drainMovesVolumes: undefined },
+    spec: {
+      ...node.spec,
+      availability: NodeSpec_Availability.DRAIN,
+      drainForce: force,
+      drainMovesVolumes: moveVolumes || node.spec.drainMovesVolumes,
+    },
   }));
   const warnings = moveVolumes ? [] : drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
   // A plan shows these in its rows.
@@ -53,12 +64,13 @@ export async function planDrain(
         wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isTerminal(status.state),
     );
   const slots = new Set(present.map(slotKey));
-  const future = (await playOutDrain(drained, signal)).filter((task) => slots.has(slotKey(task)));
+  const outcome = await playOutDrain(drained, signal);
+  const future = outcome.tasks.filter((task) => slots.has(slotKey(task)));
   const flags = `${force ? " --force" : ""}${moveVolumes ? " --move-volumes" : ""}`;
   const differences = nodes.map((node) => `~ node ${nodeName(node)}: drain${flags}`);
   const tasks = plannedTasks({ present, future }, () => true);
   if (!moveVolumes) return { differences, tasks, warnings };
-  const moves = planDrainMoves(view, nodes, deps.clock.now());
+  const moves = planDrainMoves(view, nodes, outcome.moves);
   const volumes = await plannedVolumes(deps, moves, signal);
-  return { differences, tasks: withMoves(tasks, { moves, force }), warnings, moves: { volumes } };
+  return { differences, tasks, warnings, moves: { volumes } };
 }

@@ -1,16 +1,13 @@
 // Predicts volume moves for `volume move --plan` and `node drain --move-volumes --plan`. Writes nothing.
 
-import type { UnixMs } from "../../../proto/base/clock.ts";
-import { type PlannedTask, PlannedTask_Action } from "../../../proto/gen/control.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type MoveGroup, servicesOf } from "../../volumes/moves/group.ts";
-import { whyStuck } from "../../volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, homeGroupsOn } from "../../volumes/moves/start.ts";
-import { bookAfterMoves, chooseTarget, moversOf } from "../../volumes/moves/target.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 
 /** Timeout for a node to measure its volumes. */
@@ -22,14 +19,19 @@ export interface PlannedMove {
   readonly target: NormalizedNode | string;
 }
 
-export function planDrainMoves(view: ReadTx, nodes: readonly NormalizedNode[], now: UnixMs): readonly PlannedMove[] {
-  const book = bookAfterMoves(view);
-  const tried = nodes.map(({ id }) => id);
+export function planDrainMoves(
+  view: ReadTx,
+  nodes: readonly NormalizedNode[],
+  simulated: readonly NormalizedVolumeMove[],
+): readonly PlannedMove[] {
   const groups = nodes.flatMap((node) => homeGroupsOn(view, node)).slice(0, OPEN_MOVES_MAX);
   return groups.map((group) => {
-    const target = whyStuck(view, group) ?? chooseTarget(view, group, { book, now, tried });
-    if (typeof target !== "string") for (const task of moversOf(view, group, target)) book.put(task);
-    return { group, target };
+    const move = simulated.findLast(
+      ({ sourceNodeId, volumes }) =>
+        sourceNodeId === group.source.id && volumes.some((name) => group.volumes.includes(name)),
+    );
+    const target = move?.error || view.nodes.get(move?.targetNodeId ?? "");
+    return { group, target: target ?? "it gets a node once other moves have finished" };
   });
 }
 
@@ -63,26 +65,4 @@ export async function plannedVolumes(
     );
   });
   return (await Array.fromAsync(rows)).flat().sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** Corrects the rows of a drain that was simulated without its moves. */
-export function withMoves(
-  tasks: readonly PlannedTask[],
-  { force, moves }: { readonly force: boolean; readonly moves: readonly PlannedMove[] },
-): readonly PlannedTask[] {
-  const targets = new Map(
-    moves.flatMap(({ group, target }) =>
-      group.members.map(({ service, slot }) => [`${service.spec.name}.${slot}`, target]),
-    ),
-  );
-  return tasks.map((task) => {
-    const target = targets.get(task.name);
-    if (target === undefined) return task;
-    if (typeof target !== "string")
-      return { ...task, action: PlannedTask_Action.REPLACE, newNodeId: target.id, error: "" };
-    const stays = force
-      ? { action: PlannedTask_Action.REPLACE, newNodeId: "" }
-      : { action: PlannedTask_Action.KEEP, newNodeId: task.nodeId };
-    return { ...task, ...stays, error: "its volume cannot move" };
-  });
 }

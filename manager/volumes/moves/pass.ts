@@ -49,7 +49,7 @@ export class MovePass implements Pass {
     const times = [...this.#draining].map((id) => (this.#drain(tx, id, limit) ? null : now));
     const moves = tx.volumeMoves
       .all()
-      .toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs || (a.id < b.id ? -1 : 1));
+      .toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs || (orderKeyOf(a) < orderKeyOf(b) ? -1 : 1));
     for (const move of moves.filter(isMoveActive)) times.push(advance(tx, move, { ...run, limit }));
     if (moves.length > 0) times.push(tidy(tx, { now, limit }));
     this.#wakeAt = earlier(times);
@@ -63,6 +63,11 @@ export class MovePass implements Pass {
     this.#draining.delete(id);
     return true;
   }
+}
+
+/** IDs are random, and a drain's moves must choose their targets in the same order as in its plan. */
+function orderKeyOf({ sourceNodeId, volumes }: NormalizedVolumeMove): string {
+  return `${sourceNodeId} ${volumes[0]}`;
 }
 
 /** Takes one step. Its commit causes the next. */

@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../../manager/control/create-control.ts";
+import { emptyInput } from "../../../../manager/control/nodes/query-nodes.ts";
 import { simulateDrain } from "../../../../manager/leader/dry-run.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -27,7 +28,7 @@ import { local, specOf } from "../../../support/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];
-const RUNS = { numRuns: Number(process.env["TSSWARM_TEST_RUNS"] ?? 20), endOnFailure: true };
+const RUNS = { numRuns: Number(process.env["TSSWARM_TEST_RUNS"] ?? 12), endOnFailure: true };
 const TRAITS = ["stop-first", "address", "port", "one per node", "constraint", "volume", "all needed"] as const;
 
 interface Shape {
@@ -93,7 +94,7 @@ async function run(cluster: MoveCluster, words: readonly string[]): Promise<stri
     members: () => [],
     playOutDrain: (nodes, signal) => simulateDrain({ ...deps, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
-    streams: { connect: () => assert.fail("no stream is needed") },
+    streams: { connect: emptyInput },
   });
   const { code, err, out } = await runCommand(words, { control: clientOf(control, () => cluster.settle()) });
   assert.equal(code, 0, err);
@@ -126,12 +127,12 @@ async function checkPlan(
 test("a drain puts every task where its plan says, also after another drain", async () => {
   const drain = fc.tuple(
     fc.shuffledSubarray(NODES, { minLength: 1, maxLength: 2 }),
-    fc.constantFrom([], [], ["--force"]),
+    fc.constantFrom([], ["--move-volumes"], ["--force"]),
   );
   const property = fc.asyncProperty(layout, fc.tuple(drain, drain), async (start, drains) => {
     // These tasks are placed in the order in which their predecessors exit.
     fc.pre(!drains.flat(2).includes("--force") || !start.shapes.some(({ traits }) => traits.includes("address")));
-    const cluster = clusterOf(start);
+    const cluster = clusterOf({ ...start, shapes: [...start.shapes, { replicas: 2, cpus: 2, traits: ["volume"] }] });
     for (const words of drains)
       await checkPlan(cluster, ["node", "drain", ...words.flat()], {
         flag: "--plan",

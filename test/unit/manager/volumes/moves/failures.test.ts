@@ -4,6 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { updateNode } from "../../../../../manager/control/nodes/nodes.ts";
 import { planDrainMoves } from "../../../../../manager/control/plan/moves.ts";
+import { simulateDrain } from "../../../../../manager/leader/dry-run.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
+import { silentLogger } from "../../../../../proto/base/log.ts";
 import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
@@ -177,7 +180,11 @@ test("a drain spreads the node's homes as planned, and its flag lasts as long as
   for (const id of ["b", "c"]) cluster.setAvailability(id, DRAIN);
   for (const name of ["one", "two"]) cluster.start(name, [local(name)]);
   for (const id of ["b", "c"]) cluster.setAvailability(id, ACTIVE);
-  const plan = planDrainMoves(cluster.view, [defined(cluster.view.nodes.get("a"), "a")], cluster.nowMs);
+  const source = defined(cluster.view.nodes.get("a"), "a");
+  const drained = [{ ...source, spec: { ...source.spec, availability: DRAIN, drainMovesVolumes: true } }];
+  const options = { view: cluster.view, clock: systemClock, random: seededRandom(1), logger: silentLogger };
+  const { moves } = await simulateDrain(options, drained, new AbortController().signal);
+  const plan = planDrainMoves(cluster.view, drained, moves);
   assert.deepEqual(
     plan.map(({ target }) => (typeof target === "string" ? target : target.id)),
     ["b", "c"],
