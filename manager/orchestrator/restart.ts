@@ -10,7 +10,7 @@ import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
-import { sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
+import { isMoving, sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -117,12 +117,17 @@ export class RestartPass implements Pass {
       this.#blocked.add(key);
       return 1;
     }
+    if (lacksStaticAddress(current)) {
+      // A move's standby holds the room on its node until the address is free.
+      const holder = isMoving(tx, current) ? tx.tasks.get(current.replaces) : undefined;
+      if (holder !== undefined && !isTerminatedOrLost(tx, holder)) return 1;
+      return this.#withAddress(tx, { task: current, service }, run) ? 1 : "full";
+    }
     const at = startsAt(tx, current, run.now);
     if (at > run.now) {
       if (at !== Infinity) this.#wakes.set(key, at);
       return 1;
     }
-    if (lacksStaticAddress(current)) return this.#withAddress(tx, { task: current, service }, run) ? 1 : "full";
     const raised = { ...current, desiredState: TaskState.RUNNING };
     if (!tx.fits(run.limit, [raised])) return "full";
     tx.tasks.update(raised);

@@ -57,9 +57,15 @@ export function displacedPredecessor(tx: ReadTx, task: NormalizedTask): Normaliz
   return displaced === undefined || cannotPrepareBeside(tx, task, displaced) ? undefined : displaced;
 }
 
+/** Whether the successor is meant for another node. During an update, a drain's successors have the update's cause. */
+export function isMoving(tx: ReadTx, { cause, replaces }: NormalizedTask): boolean {
+  const node = tx.nodes.get(tx.tasks.get(replaces)?.nodeId ?? "");
+  return isMoveCause(cause) || (node !== undefined && !isAvailable(node));
+}
+
 /** Returns the move's standby that this task repeats with the static address. The task inherits its room. */
 export function addresslessStandbyOf(tx: ReadTx, task: NormalizedTask): NormalizedTask | undefined {
-  if (!isMoveCause(task.cause) || staticNetworks(task).length === 0) return undefined;
+  if (staticNetworks(task).length === 0 || !isMoving(tx, task)) return undefined;
   return tx.tasks
     .bySlot(task)
     .filter(({ desiredState, replaces }) => desiredState === TaskState.REMOVE && replaces === task.replaces)
