@@ -11,7 +11,7 @@ export { createPreparer } from "./container/prepare.ts";
 export { remapRange } from "./container/userns/range.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { killOrphans } from "./container/orphans.ts";
-export { type KeyWrapper, readPublicIdentity } from "./identity/files.ts";
+export { type KeyWrapper, readPublicIdentity, readRoots } from "./identity/files.ts";
 export { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity/identity.ts";
 export { JoinKey } from "./identity/join-key.ts";
 export { certificateReporter, joinCluster, rejoinCluster, renewingIssuer } from "./identity/join.ts";

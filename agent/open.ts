@@ -69,6 +69,7 @@ import { Overlay } from "./network/overlay/overlay.ts";
 import { SourceAddress } from "./network/path/source-address.ts";
 import { WireguardTunnel } from "./network/tunnel/tunnel.ts";
 import { VirtualAddresses } from "./network/vip/vip.ts";
+import { probeHost } from "./network/path/probe-path.ts";
 import { RouterLink } from "./router-link.ts";
 import { openHaproxyProcess } from "./router/process/haproxy-process.ts";
 import { openRouter } from "./router/router.ts";
@@ -216,6 +217,7 @@ export async function openAgentComponents(
     openRouter({
       ...routerOptions,
       report,
+      reaches: async (addr, until) => (await probeHost(addr, clock, until)).answered,
       process: openHaproxyProcess({ ...routerOptions, runDir, haproxyPath: options.haproxyPath }),
       onTraffic: (samples, serviceNames) => traffic.add(samples, serviceNames),
     }),

@@ -4,7 +4,7 @@ import { SwarmError } from "../proto/base/errors.ts";
 import type { NetworkEntry } from "../proto/gen/networks.ts";
 import type { RouterEntry, RouterReport } from "../proto/gen/routes.ts";
 import { withKeptRoutes } from "./kept-routes.ts";
-import type { Router, RoutingTable, SendReport } from "./router/types.ts";
+import type { Connectivity, Router, RoutingTable, SendReport } from "./router/types.ts";
 
 interface Table extends Pick<RoutingTable, "sequence" | "endpoints"> {
   readonly networks: ReadonlyMap<string, NetworkEntry>;
@@ -54,6 +54,10 @@ export class RouterLink {
     };
     this.#last = withKeptRoutes(next, this.#last);
     this.#opened().update(this.#last);
+  }
+
+  checkHealth(connectivity: Connectivity, signal: AbortSignal): Promise<void> {
+    return this.#opened().checkHealth(connectivity, signal);
   }
 
   /** Fails the health URL, then waits for the cluster's drain delay. */

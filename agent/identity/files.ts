@@ -94,6 +94,10 @@ export async function writeIdentity(dir: string, identity: StoredIdentity): Prom
   await promoteKey(dir);
 }
 
+export function readRoots(dir: string): Promise<string | undefined> {
+  return readText(join(dir, CA));
+}
+
 /** One of them must have signed the stored certificate. */
 export function writeRoots(dir: string, caPem: string): Promise<void> {
   return writeAtomic(join(dir, CA), caPem, PRIVATE);

@@ -3,8 +3,9 @@
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import type { RouterHealth } from "./health.ts";
 import type { Serving } from "./serving.ts";
-import type { Router, RouterOptions, RoutingTable } from "./types.ts";
+import type { Connectivity, Router, RouterOptions, RoutingTable } from "./types.ts";
 
 const RETRY_MS = 5_000;
 
@@ -18,6 +19,7 @@ class LazyRouter implements Router {
   readonly #abort = new AbortController();
   #table: RoutingTable | undefined;
   #serving: Serving | undefined;
+  #health: RouterHealth | undefined;
   #running: Promise<void> | undefined;
   /** An earlier daemon may have left HAProxy or its files behind. */
   #mayExist = true;
@@ -31,6 +33,12 @@ class LazyRouter implements Router {
     this.#changed.raise();
     // Only a bug rejects this promise, which then ends the daemon.
     this.#running ??= this.#run(this.#abort.signal);
+  }
+
+  async checkHealth(connectivity: Connectivity, signal: AbortSignal): Promise<void> {
+    if (!this.#mayExist || !(await this.#options.process.isRunning())) return;
+    this.#health ??= new (await import("./health.ts")).RouterHealth(this.#options);
+    await this.#health.check(connectivity, signal);
   }
 
   async drain(signal: AbortSignal): Promise<void> {

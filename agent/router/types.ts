@@ -26,18 +26,30 @@ export interface RouterOptions {
   readonly process: HaproxyProcess;
   readonly report: SendReport;
   readonly onTraffic?: TrafficListener | undefined;
+  /** Whether anything responds at a task's host:port, if only by refusing the connection. */
+  readonly reaches: (addr: string, signal: AbortSignal) => Promise<boolean>;
   /** Default: every IPv4 and IPv6 address. */
   readonly listenAddresses?: readonly string[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
+export interface Connectivity {
+  readonly hasSession: boolean;
+  /** No other node responds over the overlay network. */
+  readonly isIsolated: boolean;
+  /** Whether a manager confirms that the cluster has a leader. */
+  readonly hasLeader: () => Promise<boolean>;
+}
+
 export interface Router {
   /**
    * Starts to serve a table from the leader, once the kernel routes to its endpoints. Returns at once, and the latest
-   * table wins. Until the first call, an adopted HAProxy stays as it is.
+   * table wins. Until the first call, an adopted HAProxy keeps its routes.
    */
   update(table: RoutingTable): void;
+  /** Updates the health URL, also that of an adopted HAProxy. Call it every few seconds. */
+  checkHealth(connectivity: Connectivity, signal: AbortSignal): Promise<void>;
   /** Fails the health URL, then waits for the cluster's drain delay. */
   drain(signal: AbortSignal): Promise<void>;
   /** Without `remove`, HAProxy keeps running. */

@@ -26,6 +26,7 @@ import type { NodeAddresses } from "./config.ts";
 import { hostAddrs } from "./own-addresses.ts";
 import type { RemoteApi } from "./remote/api.ts";
 import { serveRelayed } from "./remote/relayed.ts";
+import { watchRouterHealth } from "./router-health.ts";
 
 export interface NodeAgentOptions extends DaemonContext {
   readonly components: AgentComponents;
@@ -129,6 +130,7 @@ export class NodeAgent {
     this.#isStarted = true;
     this.#group.spawn((signal) => this.agent.run(signal));
     this.#group.spawn((signal) => this.#stats.run(signal));
+    this.#group.spawn((signal) => watchRouterHealth(this.#options, this.agent, signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
   }
 

@@ -68,7 +68,8 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
   // The joining node verifies the root certificate, so any manager with state can serve it.
   const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {
     const response = rootCertificate(store.view());
-    return response === undefined ? nodeCa.getRootCaCertificate(request, context) : Promise.resolve(response);
+    if (response === undefined) return nodeCa.getRootCaCertificate(request, context);
+    return Promise.resolve({ ...response, hasLeader: log.status().leader !== undefined });
   };
   const membership = leaderProxy({
     ...forwarding,

@@ -3,3 +3,4 @@
 await import("../http/haproxy/routing.test.ts");
 await import("../http/haproxy/clients.test.ts");
 await import("../http/haproxy/changes.test.ts");
+await import("../http/haproxy/health.test.ts");

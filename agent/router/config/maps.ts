@@ -22,6 +22,9 @@ export function mapFile(name: MapName): string {
   return `${name}.map`;
 }
 
+/** Keys of the state map that health.ts sets at run time, and that no plan has. The lease's value is a Unix time in seconds. */
+export const HEALTH_KEYS = { failing: "failing", lease: "lease" } as const;
+
 /** In place of a list's name. */
 export const NO_ALLOW_LIST = "-";
 

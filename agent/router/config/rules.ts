@@ -2,7 +2,7 @@
 
 import { LATENCY_BOUNDS_MS } from "../../../proto/model/routes/latency.ts";
 import { HOLD_REQUESTS_MAX } from "./hold.ts";
-import { FLAGS, NO_ALLOW_LIST, SHARE_UNITS, mapFile, routeField } from "./maps.ts";
+import { FLAGS, HEALTH_KEYS, NO_ALLOW_LIST, SHARE_UNITS, mapFile, routeField } from "./maps.ts";
 import type { Settings } from "./settings.ts";
 
 const HEALTH_PATH = "/.well-known/tsswarm/health";
@@ -14,6 +14,7 @@ const PROXY_HOPS_MAX = 3;
 const SHARE_STEP = 6_181;
 
 const ROUTES = `map_beg(${mapFile("routes")})`;
+const STATE = `map_str(${mapFile("state")})`;
 const SERVERS = `map_str(${mapFile("servers")})`;
 
 export function frontendRules(settings: Settings): string[] {
@@ -92,7 +93,11 @@ const SHORTCUT = [
 
 const WELL_KNOWN = [
   `acl health path ${HEALTH_PATH}`,
-  `${respond(503, "draining")} if health { str(draining),map_str(${mapFile("state")}) -m found }`,
+  `${respond(503, "draining")} if health { str(draining),${STATE} -m found }`,
+  `${respond(503, "cut off from the cluster")} if health { str(${HEALTH_KEYS.failing}),${STATE} -m found }`,
+  // Without its daemon, a router is healthy until it fails to connect a request to any task.
+  "http-after-response set-var(proc.unreached) date if { status 503 } { var(txn.start) -m found } !{ var(txn.ms) -m found } !empty",
+  `${respond(503, "outdated")} if health { str(${HEALTH_KEYS.lease}),${STATE},sub(proc.unreached) -m int lt 0 }`,
   `${respond(200, "ok")} if health`,
   `${respond(400, "invalid host")} unless valid_host`,
   `acl challenge var(txn.path) -m beg ${CHALLENGE_PATH}`,

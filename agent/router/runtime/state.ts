@@ -2,7 +2,7 @@
 
 import { CERTIFICATE_LIST, parseList } from "../config/certificates.ts";
 import { type Layout, isRouteBackend, parseLayout } from "../config/config-file.ts";
-import { MAP_NAMES, type Maps, emptyMaps, mapFile } from "../config/maps.ts";
+import { HEALTH_KEYS, MAP_NAMES, type Maps, emptyMaps, mapFile } from "../config/maps.ts";
 import type { ServerState } from "../config/servers.ts";
 import type { Worker } from "./worker.ts";
 
@@ -19,6 +19,7 @@ export interface WorkerState {
 
 /** The bit of srv_admin_state that `disable server` and the `disabled` keyword set. */
 const FORCED_MAINTENANCE = 1;
+const PORT_COLUMN = 18;
 
 export async function readState(worker: Worker): Promise<WorkerState> {
   const layout = parseLayout((await worker.query(["show info"])).join("\n"));
@@ -34,11 +35,21 @@ export async function readState(worker: Worker): Promise<WorkerState> {
       const [, key, value] = /^0x\w+ (\S+) (\S+)$/.exec(line) ?? [];
       if (key !== undefined && value !== undefined) state.maps[name].set(key, value);
     }
-  for (const line of await worker.query(["show servers state"])) {
-    const [, backend = "", , name = "", , , admin, weight] = line.split(" ");
-    if (!isRouteBackend(backend)) continue;
-    const server = { enabled: (Number(admin) & FORCED_MAINTENANCE) === 0, weight: Number(weight) };
-    state.servers.set(backend, (state.servers.get(backend) ?? new Map<string, ServerState>()).set(name, server));
-  }
+  for (const key of Object.values(HEALTH_KEYS)) state.maps.state.delete(key);
+  for (const { backend, enabled, name, weight } of parseServers(await worker.query(["show servers state"])))
+    state.servers.set(
+      backend,
+      (state.servers.get(backend) ?? new Map<string, ServerState>()).set(name, { enabled, weight }),
+    );
   return state;
+}
+
+/** Parses the routes' servers from the response to `show servers state`. */
+export function parseServers(lines: readonly string[]): (ServerState & Record<"backend" | "name" | "addr", string>)[] {
+  return lines.flatMap((line) => {
+    const columns = line.split(" ");
+    const [, backend = "", , name = "", host, , admin, weight] = columns;
+    const server = { enabled: (Number(admin) & FORCED_MAINTENANCE) === 0, weight: Number(weight) };
+    return isRouteBackend(backend) ? { ...server, backend, name, addr: `${host}:${columns[PORT_COLUMN]}` } : [];
+  });
 }

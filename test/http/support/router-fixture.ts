@@ -35,6 +35,8 @@ export class RouterFixture {
   /** Everything sent to the current worker. */
   readonly commands: string[] = [];
   readonly ports: { httpPort: number; httpsPort: number };
+  /** The host:port of tasks that health checks do not reach. */
+  readonly unreachable: Set<string> = new Set();
   router: Router;
   #sequence = 0;
 
@@ -120,7 +122,8 @@ export class RouterFixture {
 
   #openRouter(): Router {
     const report = (sent: RouterReport): Promise<void> => Promise.resolve(void this.reports.push(sent));
-    return openRouter({ process: this.process, report, listenAddresses: ["127.0.0.1", "::1"], clock, logger });
+    const reaches = (addr: string): Promise<boolean> => Promise.resolve(!this.unreachable.has(addr));
+    return openRouter({ process: this.process, report, reaches, listenAddresses: ["127.0.0.1", "::1"], clock, logger });
   }
 }
 

@@ -19,7 +19,7 @@ test("a table of an earlier stream is never reported as served, and later messag
   let send: SendReport = () => assert.fail("the router is not open");
   const link = new RouterLink((given) => {
     send = given;
-    return { update: (table) => tables.push(table), drain: done, stop: done };
+    return { update: (table) => tables.push(table), checkHealth: done, drain: done, stop: done };
   });
   const leader: SendReport = (report) => Promise.resolve(void sent.push(report.appliedSequence));
   const report = (): Promise<void> =>

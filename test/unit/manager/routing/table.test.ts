@@ -219,7 +219,12 @@ test("listeners get only routers' reports, without what concerns unknown objects
 test("after a restore, a router keeps the route and certificate of a kept task until it ends", async () => {
   const tables: RoutingTable[] = [];
   const done = (): Promise<void> => Promise.resolve();
-  const link = new RouterLink(() => ({ update: (table) => tables.push(table), drain: done, stop: done }));
+  const link = new RouterLink(() => ({
+    update: (table) => tables.push(table),
+    checkHealth: done,
+    drain: done,
+    stop: done,
+  }));
   const state = (): readonly unknown[] => [
     ...(tables.at(-1)?.routes.values() ?? []).map(({ config, serviceId }) => `${serviceId} ${config?.hosts.join()}`),
     tables.at(-1)?.certificates.size,
