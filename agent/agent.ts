@@ -211,25 +211,22 @@ export class Agent {
     this.#redial.abort(new SwarmError("Unavailable", "the node is reconnecting to the manager"));
   }
 
-  /** Call this before `leave`, outside its timeout. Waits for load balancers and for routed tasks' open requests. */
-  async drainRoutes(signal: AbortSignal): Promise<void> {
-    await this.#options.router?.drain(signal);
-    if (this.#connection.kind === "connected" && this.#hasRoutedTasks()) await this.#drainTraffic(signal);
-  }
-
   /**
    * Leaves the cluster: drains traffic, ends the session, stops and removes all tasks, and notifies the managers. `run`
-   * then stays idle.
+   * then stays idle. Every wait has a limit. Returns warnings.
    */
   async leave(signal: AbortSignal): Promise<readonly string[]> {
     const { clock, dial, logger } = this.#options;
+    await this.#options.router?.drain(signal);
     const near = this.#connection.kind === "connected" ? [this.#connection.manager] : [];
     // Drain while the session is still open, because tasks can take a long time to stop.
     if (near.length > 0) await this.#drainTraffic(signal);
     this.#leaving.abort();
-    await this.#worker.removeAll(signal);
+    const stuck = await this.#worker.removeAll(signal);
     this.#options.logins?.take({ complete: true, updated: [], removed: [] });
     // Notify last: the managers replace the tasks immediately, and no task may run twice.
+    if (stuck.length > 0)
+      return stuck.map((task) => `task ${task.id} of ${task.serviceName} did not stop cleanly; see the daemon's log`);
     return notifyLeave({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
   }
 

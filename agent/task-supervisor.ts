@@ -3,8 +3,8 @@
 
 import { assert } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { abortable, aborted } from "../proto/base/abort.ts";
-import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { abortable, aborted, withDeadline } from "../proto/base/abort.ts";
+import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
@@ -12,6 +12,7 @@ import type { Random } from "../proto/base/random.ts";
 import type { FiguresOpen } from "../proto/gen/figures.ts";
 import type { ApiOpen, CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import type { VolumesOpen } from "../proto/gen/volumes.ts";
+import { DEFAULTS } from "../proto/model/defaults.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { dataMountsOf } from "../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, wantsToRun } from "../proto/model/task/state.ts";
@@ -22,6 +23,8 @@ import { TaskManager } from "./task-manager.ts";
 
 /** Limit on concurrent journal writes for new tasks. */
 const WRITES_MAX = 16;
+/** Added to the longest grace period, for withdrawing a task, killing it and unmounting its volumes. */
+const REMOVE_MARGIN_MS = 120_000;
 
 export type ServeProbe = (
   open: ProbeOpen,
@@ -91,6 +94,7 @@ export class TaskSupervisor {
   /** Resolves when the journal's tasks are resumed. */
   readonly #resumed = Promise.withResolvers<undefined>();
   #isShuttingDown = false;
+  #isLeaving = false;
   #group: Group | undefined;
 
   constructor(options: TaskSupervisorOptions) {
@@ -127,10 +131,19 @@ export class TaskSupervisor {
     await this.#options.journal.flush();
   }
 
-  /** Stops and removes all tasks, for a node that is leaving its cluster. Resolves when none is left. */
-  async removeAll(signal: AbortSignal): Promise<void> {
-    for (const id of this.#entries.keys()) this.#remove(id);
-    while (this.#entries.size > 0) await this.#gone.wait(signal);
+  /** Stops and removes all tasks, for a node that is leaving its cluster. Returns those that are stuck. */
+  async removeAll(parent: AbortSignal): Promise<readonly NormalizedTask[]> {
+    this.#isLeaving = true;
+    await abortable(this.#resumed.promise, parent);
+    const graces = this.tasks().map(({ spec }) => spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs);
+    const ms = Math.max(0, ...graces) + REMOVE_MARGIN_MS;
+    await withDeadline({ clock: this.#options.clock, ms, what: "stopping tasks", parent }, async (signal) => {
+      for (const id of this.#entries.keys()) this.#remove(id);
+      while (this.#entries.size > 0) await this.#gone.wait(signal);
+    }).catch((error: unknown) => {
+      if (parent.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
+    });
+    return this.tasks();
   }
 
   /** Stops all tasks for the shutdown of the host, and holds new ones. Resolves when that is in the journal. */
@@ -262,6 +275,7 @@ export class TaskSupervisor {
       },
     });
     if (this.#isShuttingDown) manager.stopForShutdown();
+    if (this.#isLeaving) manager.remove();
     const entry: Entry = { manager, again: undefined };
     this.#entries.set(task.id, entry);
     this.#group.spawn(async (signal) => {

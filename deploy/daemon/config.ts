@@ -51,7 +51,8 @@ export async function writeAddresses(dir: string, addresses: NodeAddresses): Pro
  * Node-local state stays.
  */
 export async function removeClusterState(stateDir: string): Promise<void> {
-  for (const name of ["manager", "agent", "containers", "node"]) {
+  // The certificate goes first, so that a crash cannot leave a member with part of its state.
+  for (const name of ["node/cert.pem", "manager", "agent", "containers", "node"]) {
     await rm(join(stateDir, name), { recursive: true, force: true });
   }
 }

@@ -9,6 +9,9 @@ import type { AgentComponents, NodeIdentity } from "../../agent/index.ts";
 import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../manager/index.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
+import { NodeCaService } from "../../proto/gen/ca.ts";
+import { DispatcherService } from "../../proto/gen/dispatcher.ts";
+import { RaftMembershipService, RaftService } from "../../proto/gen/raft.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { type RouteConnection, RpcServer } from "../../proto/rpc/server.ts";
 import { TlsCallers } from "../../proto/rpc/tls-caller.ts";
@@ -81,6 +84,9 @@ export class ManagerServer {
   ): Promise<ManagerServer> {
     const managers = await loadManagers();
     const listener = createListener(options);
+    const joining = new SwarmError("Unavailable", "this manager is still joining; try again shortly");
+    for (const service of [RaftService, RaftMembershipService, DispatcherService, NodeCaService])
+      listener.server.reserve(service, joining);
     try {
       await listener.listen();
       const { clusterId, nodeId } = options.identity.info;

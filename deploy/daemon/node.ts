@@ -17,7 +17,8 @@ import {
   withChanges,
 } from "../../agent/index.ts";
 import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest } from "../../manager/index.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { abortable } from "../../proto/base/abort.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type {
   DiskUsageResponse,
   InfoResponse,
@@ -41,7 +42,7 @@ import { healthOf } from "./health.ts";
 import { shutDownNode } from "./host-shutdown.ts";
 import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./services/info.ts";
-import { leaveCluster, undoJoin } from "./leave-cluster.ts";
+import { checkUnforcedLeave, hasUnfinishedLeave, leaveCluster, undoJoin } from "./leave-cluster.ts";
 import { type CreateGroup, forceNewCluster, foundCluster } from "./found-cluster.ts";
 import type { NodeAgentOptions } from "./node-agent.ts";
 import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts";
@@ -66,6 +67,9 @@ export class SwarmNode {
   /** Set instead of the membership while this manager waits for its unlock key. */
   #locked: LockedNode | undefined;
   #busy = false;
+  #leaving: Promise<readonly string[]> | undefined;
+  /** Aborts when the daemon stops. */
+  #stopping = new AbortController().signal;
   #shutdown: Promise<void> | undefined;
   /** Why this node could not resume the membership in its state directory. Empty if there is no problem. */
   #startError = "";
@@ -86,6 +90,7 @@ export class SwarmNode {
    * the error and accept `swarm leave --force`.
    */
   async start(signal: AbortSignal): Promise<void> {
+    this.#stopping = signal;
     await this.#stopOrphans(signal);
     try {
       this.#locked = await startIfLocked(this.#options, this.#identityOptions(), signal);
@@ -97,6 +102,10 @@ export class SwarmNode {
       this.#startError = error.message;
       this.#options.logger.error("this node cannot rejoin its cluster", { error: error.message });
     }
+    if (hasUnfinishedLeave(this.#options))
+      void this.leave({ force: true }, signal).catch((error: unknown) => {
+        this.#options.logger.error("failed to finish leaving; run `tsswarm swarm leave`", { error: errorText(error) });
+      });
   }
 
   async #resume(signal: AbortSignal): Promise<void> {
@@ -134,7 +143,13 @@ export class SwarmNode {
       if (this.#shutdown !== undefined) throw preconditionError(SHUTTING_DOWN);
       await lock.disk.load();
       if (lock.disk.isLocked) lock.disk.unlock(key);
-      await this.#resume(signal);
+      const { port } = this.#locked;
+      port.close();
+      try {
+        await this.#resume(signal);
+      } finally {
+        if (this.#membership === undefined) await port.open();
+      }
       if (this.#membership === undefined)
         throw preconditionError(`this node's identity is missing from ${this.#nodeDir}`);
       logger.info("this manager was unlocked");
@@ -148,6 +163,7 @@ export class SwarmNode {
   /** Containers keep running. */
   async close(): Promise<void> {
     await this.#membership?.close();
+    this.#locked?.port.close();
     await this.#locked?.nodeAgent.close();
     this.#membership = undefined;
     this.#locked = undefined;
@@ -284,26 +300,22 @@ export class SwarmNode {
     });
   }
 
-  /** Stops this node's tasks and deletes its cluster state. */
-  leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<readonly string[]> {
-    return this.#exclusively(async () => {
-      const membership = this.#membership;
-      const { options, logger } = this.#options;
-      if (membership === undefined && !existsSync(join(options.stateDir, "node"))) {
-        throw new SwarmError("FailedPrecondition", "This node is not part of a swarm");
-      }
-      const parts = { agent: this.#agent, manager: membership?.manager, close: () => this.close() };
-      const warnings = await leaveCluster(
-        this.#options,
-        { ...parts, force: request.force, isLocked: this.#locked !== undefined },
-        signal,
-      );
+  /** Stops this node's tasks and deletes its cluster state. `signal` ends only the wait, which another call resumes. */
+  leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<readonly string[]> {
+    this.#leaving ??= this.#exclusively(async () => {
+      const manager = this.#membership?.manager;
+      if (this.#membership === undefined && !existsSync(this.#nodeDir))
+        throw preconditionError("This node is not part of a swarm");
+      if (!force) checkUnforcedLeave(this.#locked === undefined ? manager : "locked");
+      const parts = { agent: this.#agent, manager, close: () => this.close() };
+      const warnings = await leaveCluster(this.#options, parts, this.#stopping);
       // A node that failed to start has no agent to stop its tasks.
-      await this.#stopOrphans(signal);
+      await this.#stopOrphans(this.#stopping);
       this.#startError = "";
-      logger.info("this node has left its cluster");
+      this.#options.logger.info("this node has left its cluster", { warnings: warnings.join("; ") });
       return warnings;
-    });
+    }).finally(() => (this.#leaving = undefined));
+    return abortable(this.#leaving, signal);
   }
 
   /** Resolves with a one-line status once the node's components have responded. */
@@ -321,6 +333,7 @@ export class SwarmNode {
       membership: this.#membership,
       locked: this.#locked,
       startError: this.#startError,
+      isLeaving: this.#leaving !== undefined,
     });
   }
 

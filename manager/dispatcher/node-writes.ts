@@ -2,6 +2,8 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
+import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
+import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
@@ -45,6 +47,7 @@ export function nodeState(
     readonly message: string;
     readonly stale: () => boolean;
     readonly hostAnswers?: true | undefined;
+    readonly isLocked?: boolean | undefined;
   },
 ): Write {
   return (tx) =>
@@ -52,8 +55,33 @@ export function nodeState(
       if (change.stale() || node.status.state === change.state) return node;
       const { state, message, hostAnswers } = change;
       const downAtMs = state === NodeStatus_State.DOWN ? tx.atMs : undefined;
-      return { ...node, status: { ...node.status, state, message, downAtMs, hostAnswers } };
+      const status = { ...node.status, state, message, downAtMs, hostAnswers };
+      return withLock({ ...node, status }, change.isLocked === true);
     })(tx);
+}
+
+/** A node whose tasks took long to stop is already down for its missed heartbeats. */
+export function nodeLeft(nodeId: string, stale: () => boolean): Write {
+  return onNode(nodeId, (node, tx) => {
+    const { addr, downAtMs = tx.atMs } = node.status;
+    return stale()
+      ? node
+      : { ...node, status: { state: NodeStatus_State.DOWN, message: LEFT_MESSAGE, addr, downAtMs } };
+  });
+}
+
+export function nodeLocked(nodeId: string, isLocked: boolean): Write {
+  return onNode(nodeId, (node) => withLock(node, isLocked));
+}
+
+/** Changes only the reason why a node is down. Returns the same object if there is no change. */
+export function withLock(node: NormalizedNode, isLocked: boolean): NormalizedNode {
+  const { locked = false, message, state } = node.status;
+  if (state !== NodeStatus_State.DOWN || message === LEFT_MESSAGE || locked === isLocked) return node;
+  const reason = isLocked
+    ? { locked: true, message: LOCKED_MESSAGE }
+    : { locked: undefined, message: "heartbeat failure" };
+  return { ...node, status: { ...node.status, ...reason } };
 }
 
 /** Records that the host of a down node has also stopped responding. */

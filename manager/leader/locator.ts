@@ -86,11 +86,12 @@ export class LeaderLocator {
         "this node is no longer a swarm manager; run the command on another manager",
       );
     if (log.diskFull !== undefined) return diskFullError(log.diskFull);
-    const nodes = store.view().nodes;
-    return noLeaderError(log.members(), (nodeId) => {
+    const { clusters, nodes } = store.view();
+    const nameOf = (nodeId: string): string => {
       const node = nodes.get(nodeId);
       return node === undefined ? nodeId : nodeName(node);
-    });
+    };
+    return noLeaderError(log.members(), nameOf, clusters.all()[0]);
   }
 
   /** Returns a signal that aborts with `parent`, or `graceMs` after the member loses leadership. */

@@ -28,6 +28,7 @@ import type { RollbackDeps } from "../control/services/image.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { HostProbe } from "../dispatcher/liveness/host-watch.ts";
+import type { LockProbe } from "../dispatcher/liveness/locked-managers.ts";
 import { ImageSources } from "../dispatcher/images/sources.ts";
 import { StreamBroker } from "../dispatcher/stream-broker.ts";
 import { authoredStore, withAuthors } from "../events/authors.ts";
@@ -71,6 +72,7 @@ export interface LeaderServicesOptions {
   readonly probe: Probe;
   /** If unset, only heartbeats detect dead nodes. */
   readonly probeHost?: HostProbe;
+  readonly probeLock?: LockProbe | undefined;
   /** host:port where other nodes reach this manager. Defaults to the address in the log. */
   readonly advertiseAddr?: string;
 }
@@ -93,7 +95,7 @@ export class LeaderServices {
   readonly #joining = new Set<string>();
 
   constructor(options: LeaderServicesOptions) {
-    const { clock, log, logger, probe, probeHost, random, store } = options;
+    const { clock, log, logger, probe, probeHost, probeLock, random, store } = options;
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
@@ -124,7 +126,7 @@ export class LeaderServices {
     this.dispatcher = new Dispatcher({
       peers: this.imageSources,
       ...{ store, clock, random, streams, ownAddr, hasMovingTasks, logger: logger.child("dispatcher") },
-      ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
+      ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, probeLock, ownNodeId: log.self.nodeId } }),
     });
     this.#transfers = { store, streams, clock, sources: this.imageSources };
     this.#imageCopier = new ImageCopier({ ...this.#transfers, random, logger: logger.child("images") });

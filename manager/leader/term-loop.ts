@@ -53,6 +53,7 @@ async function runTerm(options: TermLoopOptions, term: number, signal: AbortSign
     ...options,
     term,
     probe,
+    probeLock: network.probeLock,
     ...(probeHost === undefined ? {} : { probeHost }),
   });
   logger.info("this manager is now the leader", { term });

@@ -12,6 +12,7 @@ import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.t
 import { printPort } from "../../proto/model/network/port.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { PLUGIN_GUIDE } from "../../proto/model/volume/drivers.ts";
+import { unlockAdvice } from "../../proto/model/autolock/locked.ts";
 import type { NodeLoad, Capacity } from "./node-load.ts";
 
 export interface Rejection {
@@ -26,6 +27,7 @@ export function rejectedByOwner(nodeId: string): Rejection {
 
 export function rejectedByState(node: NormalizedNode): Rejection {
   const name = nodeName(node);
+  if (node.status.locked === true) return { message: "the node is locked", remedy: unlockAdvice(name) };
   if (node.status.state === NodeStatus_State.DOWN)
     return { message: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
   if (node.status.state !== NodeStatus_State.READY)

@@ -9,6 +9,7 @@ import type { Random } from "../../proto/base/random.ts";
 import { RaftService } from "../../proto/gen/raft.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../proto/rpc/channel.ts";
+import { probeLock } from "../../proto/rpc/lock-probe.ts";
 import { ACCESS } from "./access.ts";
 import { type TunnelPing, tcpHostProbe } from "../leader/host-probe.ts";
 import type { ManagerNetwork } from "./network.ts";
@@ -32,6 +33,7 @@ export function grpcNetwork(options: GrpcNetworkOptions): ManagerNetwork {
   return {
     connect: (addr) => linkOver(dial(addr)),
     probeHost: tcpHostProbe(clock, options.pingTunnel),
+    probeLock,
     raft: (receiver, self, checkPeer) => {
       const logger = options.logger.child("raft");
       const transport = new GrpcTransport({

@@ -4,6 +4,7 @@
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { RpcServer } from "../../proto/rpc/server.ts";
 import type { HostProbe } from "../dispatcher/liveness/host-watch.ts";
+import type { LockProbe } from "../dispatcher/liveness/locked-managers.ts";
 import type { ManagerLink } from "./peers.ts";
 import type { Transport, TransportReceiver } from "../replication/transport.ts";
 
@@ -30,4 +31,5 @@ export interface ManagerNetwork {
   raft(receiver: TransportReceiver, self: NetworkSelf, checkPeer: (caller: Caller) => void): RaftTransport;
   /** If unset, only heartbeats detect dead nodes. */
   readonly probeHost?: HostProbe;
+  readonly probeLock?: LockProbe | undefined;
 }

@@ -1,10 +1,15 @@
 // Builds the error for a cluster without a leader: which managers are reachable and how to recover.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { Cluster } from "../../proto/gen/objects.ts";
 import type { MemberView } from "../membership/group-log.ts";
 
 /** `nameOf` returns a node's display name. */
-export function noLeaderError(members: readonly MemberView[], nameOf: (nodeId: string) => string): SwarmError {
+export function noLeaderError(
+  members: readonly MemberView[],
+  nameOf: (nodeId: string) => string,
+  cluster?: Pick<Cluster, "spec">,
+): SwarmError {
   const voters = members.filter((member) => !member.isLearner);
   if (voters.length === 0)
     return new SwarmError(
@@ -23,10 +28,11 @@ export function noLeaderError(members: readonly MemberView[], nameOf: (nodeId: s
     );
   }
   const who = `${reachable.length === 0 ? "" : `${names(reachable)}; `}${names(silent)} ${areNot(silent)}`;
+  const unlock = cluster?.spec?.autolock === true ? " and run `tsswarm swarm unlock` on each that has restarted" : "";
   const self = members.find((member) => member.isSelf);
   return new SwarmError(
     "Unavailable",
-    `the cluster has no leader: ${count} (${who}); start or reconnect them, or run \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are permanently lost`,
+    `the cluster has no leader: ${count} (${who}); start or reconnect them${unlock}, or run \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are permanently lost`,
   );
 }
 

@@ -22,6 +22,7 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
+import { unlockAdvice } from "../../proto/model/autolock/locked.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
@@ -74,7 +75,8 @@ export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): st
   const state = isBehindNat(node)
     ? "may be up behind NAT although its daemon does not respond"
     : "responds although its daemon does not";
-  return `${what} may still be in use on ${host}, whose host ${state}: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  const remedy = node.status.locked === true ? unlockAdvice(host) : `start tsswarmd on ${host}`;
+  return `${what} may still be in use on ${host}, whose host ${state}: ${remedy}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
 }
 
 /** Two tasks may overlap only if the service explicitly sets start-first. */

@@ -1,5 +1,7 @@
 // Extracts a readable cause from gRPC's verbose connection errors.
 
+import { LOCKED_MESSAGE } from "../model/autolock/locked.ts";
+
 const ERRNO_MESSAGES: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   EHOSTUNREACH: "no route to host",
@@ -16,6 +18,8 @@ const UNKNOWN_ROOT =
 export function describeConnectionError(details: string): string {
   const last = /^No connection established\. Last error: (?:Error: )?(.*?)\.? Resolution note:.*$/s.exec(details)?.[1];
   const text = last ?? details;
+  // gRPC passes on only the text of a TLS error.
+  if (text.includes("alert access denied")) return LOCKED_MESSAGE;
   const word = ERRNO_MESSAGES[/\b(E[A-Z]{4,})\b/.exec(text)?.[1] ?? ""];
   if (word !== undefined) return word;
   if (UNKNOWN_ROOT.test(text))

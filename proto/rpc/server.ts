@@ -113,7 +113,17 @@ export class RpcServer {
       this.#access.set(method.path, allowed);
       implementation[name] = this.#wrap(method, handler as AnyHandler);
     }
+    this.#server.removeService(service as never);
     this.#server.addService(withEndMarkers(service) as never, implementation as UntypedServiceImplementation);
+  }
+
+  /** Fails nodes' calls with `error` until the service is added. They would take a missing one for an older release. */
+  reserve(service: Service, error: SwarmError): void {
+    const fail = (): never => {
+      throw error;
+    };
+    const handlers = Object.fromEntries(Object.keys(service).map((name) => [name, fail]));
+    this.add(service, handlers, sameAccess(service, ["anonymous", "expired", "worker", "manager"]));
   }
 
   /** The path must not exist. */

@@ -1,8 +1,10 @@
-// No request is lost when a healthy worker leaves, however long its tasks take to stop.
+// No request is lost when a healthy worker leaves, however long its tasks take to stop, and a leave always finishes.
 
 import assert from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openTestLab } from "./support/test-lab.ts";
+import { eventually } from "./support/timeouts.ts";
 
 const lab = await openTestLab({ name: "leave", workers: 2 });
 const DEMO = "tsswarm/demo:1";
@@ -26,4 +28,34 @@ test("published ports of other nodes answer while a node leaves with a task that
   const { code, stderr } = await leaving;
   assert.equal(code, 0, stderr);
   assert.ok(answered > 3, `${answered} requests were made meanwhile`);
+});
+
+test("a leave outlasts its client and its daemon, and lets a task finish", async () => {
+  const script = "trap 'touch /out/stopping' TERM; until [ -e /out/go ]; do sleep 0.2; done; touch /out/finished";
+  const flags = [
+    "--constraint=node.hostname==w2",
+    "--stop-grace-period=1h",
+    `--mount=type=bind,src=${lab.scratch},dst=/out`,
+  ];
+  await lab.create("db", ...flags, DEMO, "sh", "-c", script);
+  await lab.untilRunning("db", 1);
+  const info = (): Promise<string> => lab.tsswarm("w2", ["info"]).then(({ stderr, stdout }) => stdout + stderr);
+  const interrupt = new AbortController();
+  const leaving = lab.tsswarm("w2", ["swarm", "leave"], { signal: interrupt.signal });
+  await eventually(() => existsSync(`${lab.scratch}/stopping`) || undefined);
+  interrupt.abort();
+  assert.match((await leaving).stderr, /continues to leave/);
+  assert.match(await info(), /is leaving/);
+  await lab.stop("w2");
+  await lab.start("w2");
+  await lab.kill("w2");
+  await lab.start("w2");
+  assert.match(await info(), /is leaving/);
+  writeFileSync(`${lab.scratch}/go`, "");
+  await eventually(async () => /Swarm: +inactive/.test(await info()) || undefined);
+  assert.ok(existsSync(`${lab.scratch}/finished`));
+  assert.match(await lab.run("node", "inspect", "w2"), /has left the cluster/);
+  const token = (await lab.run("swarm", "join-token", "-q", "worker")).trim();
+  const joined = await lab.tsswarm("w2", ["swarm", "join", "--token", token, lab.address("m1")]);
+  assert.equal(joined.code, 0, joined.stderr);
 });

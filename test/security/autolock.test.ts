@@ -5,9 +5,11 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node
 import { after, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { Traffic } from "../cluster/support/traffic.ts";
+import { HEALTH_PATH, statusOf, untilServed, untilStatus } from "../http/support/route-probes.ts";
 import { filesWith, readState } from "./support/state-copy.ts";
 
 const lab = await openTestLab({ name: "lock", managers: 3, workers: 1 });
@@ -118,10 +120,14 @@ test("a restarted manager serves its task while locked, and only the right key u
   await assertUndisturbed();
 });
 
-test("a locked manager is down, and only tasks with --on-disconnect=replace are replaced", async () => {
+test("a locked manager shows as such, its router is unhealthy, and only tasks with --on-disconnect=replace are replaced", async () => {
   const onM3 = async (): Promise<string> => (await lab.tsswarm("m3", ["ps"])).stdout;
-  await lab.create("moved", "--replicas=4", "tsswarm/demo:1");
+  await lab.create("moved", "--replicas=4", "--route=moved.test:80", "tsswarm/demo:1");
   await lab.untilRunning("moved", 4);
+  await lab.create("db", "--constraint=node.hostname==m3", "--mount=src=data,dst=/data", "tsswarm/demo:1");
+  await lab.untilRunning("db", 1);
+  await untilServed(lab);
+  const health = { node: "m3", host: "moved.test", path: HEALTH_PATH };
   assert.match(await onM3(), /moved\./);
   assert.equal(await restart("m3"), "locked");
   const { id } = await eventually(async () => {
@@ -130,9 +136,14 @@ test("a locked manager is down, and only tasks with --on-disconnect=replace are 
   });
   await eventually(async () => (await lab.untilRunning("moved", 4)).every(({ nodeId }) => nodeId !== id) || undefined);
   assert.match(await onM3(), /moved\./);
+  assert.match((await lab.tsswarm("m2", ["node", "ls"])).stdout, /m3 +Locked/);
+  assert.match((await lab.tsswarm("m1", ["why", "db"])).stdout, /"tsswarm swarm unlock" on m3/);
+  await untilStatus(lab, health, "503");
+  assert.equal(await statusOf(lab, { ...health, node: "m1" }), "200");
   await unlock("m3", currentKey());
+  await untilStatus(lab, health, "200");
   await eventually(async () => ((await onM3()).includes("moved.") ? undefined : true));
-  await lab.run("service", "rm", "moved");
+  await lab.run("service", "rm", "moved", "db");
   await assertUndisturbed();
 });
 
@@ -222,9 +233,18 @@ test("a locked manager leaves with --force, joins again protected, and a last on
   await assertProtected("m3");
 
   await eventually(async () => ((await lab.local("m3").info({}, call())).managerCount === 3 ? true : undefined));
+  const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "ops", "--role", "admin") };
   for (const node of ["m1", "m2", "m3"]) await lab.kill(node);
   await lab.start("m3");
+  const remote = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, "node", "ls"];
+  assert.match((await lab.on("w1", remote, { env })).stderr, /is locked: run "tsswarm swarm unlock"/);
   assert.equal((await lab.tsswarm("m3", ["swarm", "unlock"], { input: currentKey() })).code, 0);
+  await eventually(
+    async () => /no leader.*swarm unlock/.test((await lab.tsswarm("m3", ["node", "ls"])).stderr) || undefined,
+  );
+  const logs = ["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8"));
+  assert.equal(/.*upgrade tsswarm there.*/.exec(logs.join())?.[0], undefined);
+  assert.ok(logs.join().includes("2377: the manager is locked"), "nodes log why they cannot connect");
   const forced = await lab.tsswarm("m3", ["swarm", "init", "--force-new-cluster"]);
   assert.equal(keyIn(forced.stdout + forced.stderr), currentKey());
 });

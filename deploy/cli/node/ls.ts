@@ -1,6 +1,7 @@
 // `tsswarm node ls`.
 
 import { shortList } from "../../../proto/base/short-list.ts";
+import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { isDegraded } from "../../../proto/model/network/path-check.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -46,7 +47,12 @@ export async function listNodes(
     .sort((a, b) => (a.description.hostname < b.description.hostname ? -1 : 1))
     .map((node) => nodeRow(node, info.nodeId, needsRotation.has(node.id)));
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
-  for (const warning of [...warnings, ...fullDisks(nodes.map(normalizeNode))]) warn(context, `WARNING: ${warning}`);
+  const locked = nodes
+    .map(normalizeNode)
+    .filter(({ status }) => status.locked === true)
+    .map(({ description }) => `a manager is locked: ${unlockAdvice(description.hostname)}`);
+  for (const warning of [...warnings, ...locked, ...fullDisks(nodes.map(normalizeNode))])
+    warn(context, `WARNING: ${warning}`);
   warnOfPortConflicts(context, programPorts);
 }
 
@@ -64,7 +70,12 @@ function nodeRow(node: NormalizedNode, selfId: string, needsRotation: boolean): 
     ID: node.id,
     Self: node.id === selfId,
     Hostname: node.description.hostname,
-    Status: isDegraded(node.status) ? "Degraded" : capitalize(nodeStateName(node.status.state)),
+    Status:
+      node.status.locked === true
+        ? "Locked"
+        : isDegraded(node.status)
+          ? "Degraded"
+          : capitalize(nodeStateName(node.status.state)),
     Availability: capitalize(availabilityName(node.spec.availability)),
     ManagerStatus: managerStatusName(node.managerStatus),
     TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : tlsStatus,

@@ -24,7 +24,7 @@ export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
     [
       "Status",
       [
-        ["State", capitalize(nodeStateName(node.status.state))],
+        ["State", node.status.locked === true ? "Locked" : capitalize(nodeStateName(node.status.state))],
         ["Message", node.status.message],
         ["Availability", capitalize(availabilityName(node.spec.availability))],
         ["Address", node.status.addr],

@@ -12,6 +12,7 @@ import { collect, validatedBy } from "../options.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { addAcmeOff, changeAcme, readAcme } from "./acme.ts";
 import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
+import { LONG_TIMEOUT_MS } from "../../../proto/rpc/limits.ts";
 import { addAutolockCommands, reportAutolock, unlockKeyText } from "./autolock.ts";
 import { checkRaftFlags } from "./raft-flags.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
@@ -210,7 +211,12 @@ export function addSwarm(command: Command, context: Context): void {
     .option("-f, --force", "Force this node to leave the cluster, ignoring warnings")
     .action(async (options: { force?: boolean }) => {
       const local = await context.local();
-      const { warnings } = await local.swarmLeave({ force: options.force === true }, { signal });
+      const { warnings } = await local
+        .swarmLeave({ force: options.force === true }, { signal, timeoutMs: LONG_TIMEOUT_MS })
+        .catch((error: unknown) => {
+          if (signal.aborted) warn(context, 'The node continues to leave. Run "tsswarm swarm leave" to wait for it.');
+          throw error;
+        });
       print(context, "Node left the swarm.");
       for (const warning of warnings) warn(context, `WARNING: ${withBackupAges(warning, context.now())}`);
     });

@@ -7,6 +7,7 @@ import { errorText, isSwarmError, preconditionError } from "../../../proto/base/
 import { NodeAgent, type NodeAgentOptions } from "../node-agent.ts";
 import { currentAddresses } from "../own-addresses.ts";
 import type { NodeAddresses } from "../config.ts";
+import { type LockedPort, lockedPort } from "./locked-port.ts";
 import { type NodeLock, lockedError } from "./node-lock.ts";
 
 /** A manager that waits for its unlock key. */
@@ -15,6 +16,7 @@ export interface LockedNode {
   readonly clusterId: string;
   readonly addresses: NodeAddresses;
   readonly nodeAgent: NodeAgent;
+  readonly port: LockedPort;
   /** For `info`: that the node is locked, and what is wrong with its systemd credential. */
   readonly message: string;
 }
@@ -55,7 +57,9 @@ export async function startIfLocked(
   const managers = [addresses.advertiseAddr, ...stored.managers];
   const nodeAgent = await NodeAgent.open(options, { nodeId, addresses, managers }, signal);
   nodeAgent.start();
-  return { nodeId, clusterId, addresses, nodeAgent, message };
+  const port = lockedPort(addresses.listenAddr, logger);
+  await port.open();
+  return { nodeId, clusterId, addresses, nodeAgent, port, message };
 }
 
 /** A call, so that the compiler does not reuse the value from before the unlock. */

@@ -23,6 +23,7 @@ export async function nodeInfo(node: {
   readonly locked: LockedNode | undefined;
   /** Why the node could not resume its membership. Empty if there is no problem. */
   readonly startError: string;
+  readonly isLeaving: boolean;
 }): Promise<InfoResponse> {
   const { clock, startError, components, membership, stateDir } = node;
   const common = {
@@ -68,7 +69,7 @@ export async function nodeInfo(node: {
     }),
   );
   const errors = [
-    problem,
+    node.isLeaving ? "this node is leaving the cluster, and waits for its tasks to stop" : problem,
     connection.kind === "connecting" ? connection.error : "",
     typeof count === "string" ? count : "",
   ];

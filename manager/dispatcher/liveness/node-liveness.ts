@@ -22,9 +22,10 @@ import type { BatchWriter, Write } from "../batch-writer.ts";
 import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type HostProbe, HostWatch, HOST_DEAD_MS } from "./host-watch.ts";
+import { type LockProbe, LockedManagers } from "./locked-managers.ts";
 import { NatHosts } from "./nat-hosts.ts";
 import { ReconnectGrace } from "./reconnect-grace.ts";
-import { hostSilent, nodeState, taskOrphaned } from "../node-writes.ts";
+import { hostSilent, nodeLeft, nodeLocked, nodeState, taskOrphaned, withLock } from "../node-writes.ts";
 
 /** How long the tasks of a down node can still come back. */
 const ORPHANED_AFTER_MS = 86_400_000;
@@ -47,6 +48,7 @@ export interface NodeLivenessOptions {
 
 export interface HostsOptions {
   readonly probe: HostProbe;
+  readonly probeLock?: LockProbe | undefined;
   /** The leader's own node, which is not probed. */
   readonly ownNodeId: string;
 }
@@ -57,6 +59,7 @@ export class NodeLiveness {
   readonly #grace: ReconnectGrace;
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
+  readonly #locked: LockedManagers | undefined;
   readonly #natHosts: NatHosts | undefined;
   /** Functions that cancel the orphan timers of down nodes, by node id. */
   readonly #orphanTimers = new Map<string, () => void>();
@@ -74,7 +77,9 @@ export class NodeLiveness {
       onUnresponsive: (nodeId) => this.#missedHeartbeats(nodeId),
     });
     if (options.hosts === undefined) return;
-    const { ownNodeId, probe } = options.hosts;
+    const { ownNodeId, probe, probeLock } = options.hosts;
+    this.#locked =
+      probeLock && new LockedManagers({ store, clock, probe: probeLock, onProbed: (id) => this.#recordLock(id) });
     const natHosts = new NatHosts(store, ownNodeId);
     this.#natHosts = natHosts;
     this.#hosts = new HostWatch({ clock, probe, onDead: (nodeId) => this.#hostDead(nodeId) });
@@ -100,6 +105,7 @@ export class NodeLiveness {
   /** Called when one of the node's connections closes. */
   lost(nodeId: string): void {
     this.#hosts?.suspect(nodeId);
+    this.#locked?.follow(nodeId);
   }
 
   /** Records a heartbeat and returns the next period in milliseconds. */
@@ -108,6 +114,7 @@ export class NodeLiveness {
     this.#unknown.delete(nodeId);
     this.#orphanTimers.get(nodeId)?.();
     this.#orphanTimers.delete(nodeId);
+    this.#locked?.forget(nodeId);
     const periodMs = this.#heartbeats.beat(nodeId);
     this.#hosts?.markSeen(nodeId, periodMs);
     this.#natHosts?.beat(nodeId);
@@ -124,7 +131,7 @@ export class NodeLiveness {
     const message = LEFT_MESSAGE;
     const tasks = store.view().tasks.byNode(nodeId);
     await writer.write([
-      nodeState(nodeId, { state: NodeStatus_State.DOWN, message, stale: () => isHere(nodeId) }),
+      nodeLeft(nodeId, () => isHere(nodeId)),
       ...tasks.map((task) => taskOrphaned(task.id, { nowMs: clock.now(), message })),
     ]);
   }
@@ -148,6 +155,7 @@ export class NodeLiveness {
       const group = new Group(signal);
       group.spawn((stop) => this.#hosts?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#downHosts?.run(stop) ?? aborted(stop));
+      group.spawn((stop) => this.#locked?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#probeUnknown(stop));
       await group.join();
     } finally {
@@ -165,6 +173,7 @@ export class NodeLiveness {
     const extraPeriods = Math.ceil(extraRegistrationMs(view.nodes.count()) / heartbeatPeriod(store));
     for (const { id, status } of view.nodes.all()) {
       if (isHere(id)) continue;
+      this.#locked?.follow(id);
       if (status.state === NodeStatus_State.DOWN) {
         this.#scheduleOrphaning(id);
         this.#downHosts?.follow(id);
@@ -224,12 +233,21 @@ export class NodeLiveness {
     onUnresponsive(nodeId);
     logger.warn("node is down", { node: nodeId, reason: message });
     this.#scheduleOrphaning(nodeId);
-    const down = { state: NodeStatus_State.DOWN, message, hostAnswers, stale: () => isHere(nodeId) };
+    this.#locked?.follow(nodeId);
+    const isLocked = this.#locked?.has(nodeId);
+    const down = { state: NodeStatus_State.DOWN, message, hostAnswers, isLocked, stale: () => isHere(nodeId) };
     const written = this.#options.writer.write([nodeState(nodeId, down)]).then(() => this.#downHosts?.follow(nodeId));
     written.catch((error: unknown) => {
       logger.warn("failed to mark a node as down; retrying", { node: nodeId, error: errorText(error) });
       if (!isHere(nodeId)) this.#heartbeats.beat(nodeId);
     });
+  }
+
+  #recordLock(nodeId: string): void {
+    const node = this.#options.store.view().nodes.get(nodeId);
+    const isLocked = this.#locked?.has(nodeId) === true;
+    if (node !== undefined && withLock(node, isLocked) !== node)
+      this.#write([nodeLocked(nodeId, isLocked)], "failed to record whether a manager is locked");
   }
 
   #scheduleOrphaning(nodeId: string): void {

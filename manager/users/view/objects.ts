@@ -75,7 +75,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     imageTags: () => [],
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
-    status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers"], {}),
+    status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {}),
     managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
   },
 );

@@ -6,6 +6,7 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
@@ -82,7 +83,8 @@ export function whyLost(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefi
   if (rejoinedCopyOf(tx, copy) !== undefined)
     return `volume ${copy.name} is on ${host}, which has joined again as a new node`;
   if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster`;
-  if (node.status.state === NodeStatus_State.DOWN) return `volume ${copy.name} is on ${host}, which is down`;
+  if (node.status.state === NodeStatus_State.DOWN)
+    return `volume ${copy.name} is on ${host}, which is ${node.status.locked === true ? "locked" : "down"}`;
   return copy.missing ? `volume ${copy.name} is missing on ${host}` : undefined;
 }
 
@@ -105,6 +107,7 @@ function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
   const wait = (action: string): readonly Remedy[] => [{ kind: "wait", action }];
   const host = hostOf(tx, copy);
   if (hasLeft(tx, copy)) return wait(`join ${host} again if it still has the data`);
+  if (tx.nodes.get(copy.nodeId)?.status.locked === true) return wait(unlockAdvice(host));
   if (tx.nodes.get(copy.nodeId)?.status.state === NodeStatus_State.DOWN) return wait(`bring ${host} back`);
   if (copy.missing) return wait("put its directory back");
   if (awaitsActivation(copy)) return wait(`fix that on ${host}`);

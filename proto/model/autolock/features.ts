@@ -9,6 +9,14 @@ export const AUTOLOCK: Feature = {
   otherwise: "refuse",
 };
 
+/** An older manager drops it, and the next leader probes again. */
+const LOCKED_STATUS: Feature = {
+  level: 4,
+  what: "showing a manager as locked",
+  fields: ["Node.status.locked?"],
+  otherwise: "store",
+};
+
 const SWARM_LABELS: Feature = {
   level: 3,
   what: "a label on the swarm",
@@ -24,4 +32,4 @@ export const RAFT_SETTINGS: Feature = {
   otherwise: "leave out at first",
 };
 
-export const AUTOLOCK_FEATURES: readonly Feature[] = [AUTOLOCK, SWARM_LABELS, RAFT_SETTINGS];
+export const AUTOLOCK_FEATURES: readonly Feature[] = [AUTOLOCK, LOCKED_STATUS, SWARM_LABELS, RAFT_SETTINGS];

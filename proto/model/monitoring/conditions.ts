@@ -35,7 +35,12 @@ const STEADY_MS = 300_000;
 export function nodeDown(node: NormalizedNode | undefined): Finding {
   if (node?.status.state === NodeStatus_State.UNKNOWN) return "undecided";
   if (node?.status.state !== NodeStatus_State.DOWN || node.status.message === LEFT_MESSAGE) return "well";
-  return { objectName: nodeName(node), reason: node.status.message };
+  // A host that comes back locked needs the operator again.
+  return {
+    objectName: nodeName(node),
+    reason: node.status.message,
+    ...(node.status.locked === true && { occurrence: "locked" }),
+  };
 }
 
 export function diskFull(node: NormalizedNode | undefined): Finding {

@@ -206,6 +206,25 @@ test("leaving removes every task", async () => {
   });
 });
 
+test("leaving waits for the longest grace period, and then returns the tasks that are stuck", async (t) => {
+  await withNode(async (node) => {
+    const slow = makeTask("t1");
+    const container = { ...slow.spec.container, stopGraceMs: 3_600_000 };
+    await node.worker().assign(complete({ ...slow, spec: { ...slow.spec, container } }, makeTask("t2")));
+    await node.reach({ t1: "running", t2: "running" });
+    node.machine.script("shutdown", slow.id, new Promise(() => undefined));
+    const stuck = node.worker().removeAll(t.signal);
+    await node.reach({ t1: "running" });
+    await node.clock.advance(3_600_000);
+    assert.equal(await Promise.race([stuck, Promise.resolve("waiting")]), "waiting");
+    await node.clock.advance(120_000);
+    assert.deepEqual(
+      (await stuck).map(({ id }) => id),
+      [slow.id],
+    );
+  });
+});
+
 test("rejects a stream for an unknown task", async () => {
   await withNode(async (node) => {
     await Promise.resolve();

@@ -3,6 +3,7 @@
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { LOCKED_MESSAGE } from "../../../../proto/model/autolock/locked.ts";
 import { type Endpoint, parseEndpoint } from "../../contexts/endpoint.ts";
 import { HttpTransport } from "../http.ts";
 import type { Candidates } from "./commands.ts";
@@ -99,7 +100,8 @@ function open(
         throw probeFailure(url, error);
       },
     );
-    if (context.needsManager && role !== "active/manager") throw unreachable(url, "it is not a manager");
+    if (context.needsManager && role !== "active/manager")
+      throw unreachable(url, role === "locked" ? LOCKED_MESSAGE : "it is not a manager");
     return { link, isClusterPort };
   };
   return { link, probe };

@@ -7,6 +7,7 @@ import { type PeerCertificate, connect } from "node:tls";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import { USER_CA_NAME, USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
+import { LOCKED_CODE, LOCKED_MESSAGE } from "../../../../proto/model/autolock/locked.ts";
 import type { TcpEndpoint } from "../../contexts/endpoint.ts";
 import { type Credentials, expiryOf } from "../../contexts/parse.ts";
 import { type Dial, closeOnAbort, unreachable } from "./link.ts";
@@ -71,6 +72,7 @@ export function checkNotExpired(credentials: Credentials): void {
 export function describeTlsError(error: unknown): string {
   const { code = "", reason } = error as { readonly code?: string; readonly reason?: string };
   const text = reason ?? errorText(error);
+  if (code === LOCKED_CODE) return LOCKED_MESSAGE;
   if (UNTRUSTED.test(code))
     return `its certificate is not from the expected CA (${text}); check that the credentials are for this cluster`;
   if (code.startsWith("CERT_")) return `its ${text}; check the clocks of both hosts`;

@@ -8,6 +8,7 @@ import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { lineageOf } from "../../../../proto/model/volume/epoch.ts";
 import { isPrimary, isReplica } from "../../../../proto/model/volume/replica-health.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
+import { unlockAdvice } from "../../../../proto/model/autolock/locked.ts";
 import type { ReadTx } from "../../../store/tx.ts";
 import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { whyBlocked } from "../../../volumes/epochs/blocked.ts";
@@ -58,7 +59,8 @@ export function unconfirmedExit(tx: ReadTx, sources: readonly NormalizedVolumeCo
     // Without a task that has reported its exit, the writer may have been forgotten, or be a standalone container.
     if (writer === undefined && tasks.some(hasStarted)) return undefined;
     const what = writer === undefined ? "a container" : `task ${taskName(writer)}`;
-    return `${what} may still be writing to volume ${name} on ${host}: make sure that ${host} is off`;
+    const unlock = tx.nodes.get(nodeId)?.status.locked === true ? `${unlockAdvice(host)} to lose nothing, or ` : "";
+    return `${what} may still be writing to volume ${name} on ${host}: ${unlock}make sure that ${host} is off`;
   }
   if (state !== NodeStatus_State.READY)
     throw preconditionError(`node ${host} has not reported yet: try again when it is ready or down`);

@@ -17,6 +17,7 @@ export function isDown(node: NormalizedNode | undefined): boolean {
 }
 
 function nodeStatus(node: NormalizedNode): Status {
+  if (node.status.locked === true) return { tone: "error", label: "Locked" };
   if (isDown(node))
     return nodeDown(node) === "well" ? { tone: "neutral", label: "Left" } : { tone: "error", label: "Down" };
   if (node.status.state === NodeStatus_State.UNKNOWN) return { tone: "warning", label: "Unknown" };

@@ -7,10 +7,14 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { readContext, useContext, writeContext } from "../../../../../deploy/cli/contexts/store.ts";
+import { lockedPort } from "../../../../../deploy/daemon/autolock/locked-port.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
 import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { ImageProgress, ImageUpload, VersionResponse } from "../../../../../proto/gen/local.ts";
+import { silentLogger } from "../../../../../proto/base/log.ts";
+import { probeLock } from "../../../../../proto/rpc/lock-probe.ts";
+import { freePort } from "../../../../http/support/ports.ts";
 import { ManualClock } from "../../../../support/manual-clock.ts";
 import { OTHER_ROOT, TLS, clientFor, credentials, scratch, serveManager, withData } from "./fixtures.ts";
 
@@ -32,6 +36,22 @@ test("managers that are down, unavailable, demoted or silent are skipped, with a
   assert.equal(managers[4]?.sockets.size, 1, "the probe's connection is reused");
   const none = await clientFor(t, withData([urls[0], urls[2]]));
   await assert.rejects(none.version(), /no manager is available:\n.*refused\n.*not a manager$/);
+});
+
+test("locked managers are skipped, and named with the remedy", async (t) => {
+  const addr = `127.0.0.1:${await freePort()}`;
+  const port = lockedPort(addr, silentLogger);
+  t.after(() => port.close());
+  await port.open();
+  port.close();
+  assert.equal(await probeLock(addr, t.signal), false);
+  await port.open();
+  assert.equal(await probeLock(addr, t.signal), true);
+  const [locked, good] = [await serveManager(t, { role: "locked" }), await serveManager(t, named("good"))];
+  assert.equal(await probeLock(new URL(good.url).host, t.signal), false);
+  assert.equal(await (await clientFor(t, withData([`tcp://${addr}`, good.url]))).version(), "good");
+  const none = await clientFor(t, withData([`tcp://${addr}`, locked.url]));
+  await assert.rejects(none.version(), /no manager is available:\n.*swarm unlock.*\n.*swarm unlock/);
 });
 
 test("a command waits for an election", async (t) => {
