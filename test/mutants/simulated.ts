@@ -11,6 +11,7 @@ import { parseArgs } from "node:util";
 import { wholeNumber } from "../support/whole-number.ts";
 import { applyMutant } from "./apply.ts";
 import { chooseMutants, isTimeout } from "./choice.ts";
+import { CONTROL_MUTANTS } from "./control-mutants.ts";
 import { DRIVER_MUTANTS } from "./driver-mutants.ts";
 import { MIXED_MUTANTS } from "./mixed-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
@@ -124,7 +125,7 @@ const { values, positionals } = parseArgs({
   },
 });
 wholeNumber("--seeds", values.seeds, 1);
-const list = values.core ? MUTANTS : values.mixed ? MIXED_MUTANTS : DRIVER_MUTANTS;
+const list = values.core ? MUTANTS : values.mixed ? [...MIXED_MUTANTS, ...CONTROL_MUTANTS] : DRIVER_MUTANTS;
 const below = values.core ? "manager/raft" : "manager";
 const chosen = chooseMutants(list, positionals);
 const sound = mkdtempSync(join(tmpdir(), "manager-sound-"));

@@ -203,7 +203,11 @@ export class SimAgent {
   }
 
   #take({ type, changes }: AssignmentsMessage): void {
-    if (type === AssignmentsMessage_Type.COMPLETE) this.#assigned = new Map();
+    if (type === AssignmentsMessage_Type.COMPLETE) {
+      this.#assigned = new Map();
+      // A restored manager lacks states that were reported before, so they are reported again.
+      if (this.#options.hosts !== undefined) this.#states.clear();
+    }
     for (const { action, item } of changes) {
       if (item?.$case !== "task") continue;
       const task = item.value;

@@ -6,6 +6,7 @@ import { createRoot } from "../../../../manager/ca/authority.ts";
 import { rootCaObject } from "../../../../manager/ca/tokens.ts";
 import { theCluster } from "../../../../manager/control/cluster.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { firstCertificate } from "../../../../proto/model/ca-rotation.ts";
@@ -58,6 +59,12 @@ export function caRotation(world: World, identities: Map<string, Identity>): Fea
       });
     },
     manager: { run: (daemon, signal) => purgeOldRoots(rewriteDeps(daemon, identities), signal) },
+    agent: (nodeId) => ({
+      describe: () => {
+        if (identities.get(nodeId)?.mustRejoin === true) throw new SwarmError("Unavailable", "the TLS handshake fails");
+        return {};
+      },
+    }),
     disturb: (all) => void (agents = all),
     commands: [rotate],
     restored: (view) => void (root = { digest: theCluster(view).rootCa.caDigest, sinceVersion: 0 }),

@@ -6,10 +6,13 @@ import { restoreGroup } from "../../../../manager/backup/restore.ts";
 import { nodeReported } from "../../../../manager/dispatcher/restore/report-writes.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { defined } from "../../../../proto/base/assert.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { isAwaited, recoveryOf } from "../../../../proto/model/recovery.ts";
 import { keptTasks, restoreHoldOf, unreportedNodes } from "../../../../proto/model/restore.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { LOCAL } from "../../../support/network-control.ts";
+import { WORKERS } from "../../initial-objects.ts";
 import type { Running } from "../../machine.ts";
 import type { Feature, World } from "../feature.ts";
 import { type Identity, newRequest } from "./identity.ts";
@@ -94,6 +97,15 @@ export function stateRestores(world: World, { identities, restored, routers }: R
         )
           fail(`the kept task ${task.id} of ${task.serviceName} is stopped before the backup is applied`);
       keptIds = keptTasks(view).flatMap(({ desiredState, id }) => (wantsToRun(desiredState) ? id : []));
+    },
+    // A restore halts the recovery of a volume that no node has, and leaves the decision to the operator.
+    repair: async ({ control, store }) => {
+      const view = store.view();
+      const halted = recoveryOf(view)?.volumes.filter((each) => isAwaited(each) && each.backup === undefined) ?? [];
+      if (halted.length === 0) return;
+      if (WORKERS.some((id) => view.nodes.get(id)?.volumesUnreported))
+        throw preconditionError("a node does not report");
+      await control.resumeRecovery({ skip: halted.map(({ name }) => name) }, LOCAL);
     },
     phases: {
       "state restore: awaiting reports": (view) => unreportedNodes(view).awaited.length > 0,

@@ -5,11 +5,13 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { editedFiles } from "../../../mutants/apply.ts";
+import { CONTROL_MUTANTS } from "../../../mutants/control-mutants.ts";
 import { DRIVER_MUTANTS } from "../../../mutants/driver-mutants.ts";
 import { MIXED_MUTANTS } from "../../../mutants/mixed-mutants.ts";
 
 test("every listed mutant of the manager applies to the code and changes it", () => {
   const folder = join(import.meta.dirname, "../../../../manager");
-  for (const mutant of [...DRIVER_MUTANTS, ...MIXED_MUTANTS]) assert.ok(editedFiles(mutant, folder).size > 0);
+  for (const mutant of [...DRIVER_MUTANTS, ...MIXED_MUTANTS, ...CONTROL_MUTANTS])
+    assert.ok(editedFiles(mutant, folder).size > 0);
   assert.equal(new Set(DRIVER_MUTANTS.map(({ it }) => it)).size, DRIVER_MUTANTS.length);
 });
