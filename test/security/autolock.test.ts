@@ -136,7 +136,7 @@ test("a locked manager shows as such, its router is unhealthy, and only tasks wi
   });
   await eventually(async () => (await lab.untilRunning("moved", 4)).every(({ nodeId }) => nodeId !== id) || undefined);
   assert.match(await onM3(), /moved\./);
-  assert.match((await lab.tsswarm("m2", ["node", "ls"])).stdout, /m3 +Locked/);
+  assert.match((await lab.tsswarm("m2", ["node", "ls"])).stdout, /m3 +Down +Active +Locked/);
   assert.match((await lab.tsswarm("m1", ["why", "db"])).stdout, /"tsswarm swarm unlock" on m3/);
   await untilStatus(lab, health, "503");
   assert.equal(await statusOf(lab, { ...health, node: "m1" }), "200");

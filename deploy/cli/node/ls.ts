@@ -70,14 +70,9 @@ function nodeRow(node: NormalizedNode, selfId: string, needsRotation: boolean): 
     ID: node.id,
     Self: node.id === selfId,
     Hostname: node.description.hostname,
-    Status:
-      node.status.locked === true
-        ? "Locked"
-        : isDegraded(node.status)
-          ? "Degraded"
-          : capitalize(nodeStateName(node.status.state)),
+    Status: isDegraded(node.status) ? "Degraded" : capitalize(nodeStateName(node.status.state)),
     Availability: capitalize(availabilityName(node.spec.availability)),
-    ManagerStatus: managerStatusName(node.managerStatus),
+    ManagerStatus: node.status.locked === true ? "Locked" : managerStatusName(node.managerStatus),
     TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : tlsStatus,
     EngineVersion: node.description.engineVersion,
     Labels: labelTexts(node.spec.labels).join(","),

@@ -24,7 +24,7 @@ export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
     [
       "Status",
       [
-        ["State", node.status.locked === true ? "Locked" : capitalize(nodeStateName(node.status.state))],
+        ["State", capitalize(nodeStateName(node.status.state))],
         ["Message", node.status.message],
         ["Availability", capitalize(availabilityName(node.spec.availability))],
         ["Address", node.status.addr],
@@ -37,7 +37,10 @@ export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
             "Manager Status",
             [
               ["Address", managerStatus.addr],
-              ["Raft Status", managerStatusName({ ...managerStatus, leader: false })],
+              [
+                "Raft Status",
+                node.status.locked === true ? "Locked" : managerStatusName({ ...managerStatus, leader: false }),
+              ],
               ["Leader", managerStatus.leader ? "Yes" : "No"],
             ],
           ],

@@ -182,3 +182,14 @@ test("with 5,000 tasks, tiles are limited, a problem is never cut, and its patch
   assert.deepEqual(after.tiles["n1"]?.shown["web.902.1"], ["web.902", "error", "Restarting"]);
   assert.ok(JSON.stringify(diff(before, after)).length < 250);
 });
+
+test("a locked manager has its own label, and the tone that hides a down node's usage", () => {
+  const { nodes } = overview([
+    node("n1", { status: { state: DOWN, locked: true } }),
+    node("n2", { status: { state: DOWN } }),
+  ]);
+  assert.deepEqual(
+    nodes.map(({ status }) => `${status.label} ${status.tone}`),
+    ["Locked error", "Down error"],
+  );
+});

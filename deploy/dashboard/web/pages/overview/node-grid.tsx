@@ -98,7 +98,7 @@ function NodeCard({ isDense, node, role, tiles, usage }: NodeCardProps): VNode {
           <NodeBadges node={node} />
         </header>
         {node.reason !== "" && <p class="overview-reason">{node.reason}</p>}
-        <UsageMeters usage={node.status.label === "Down" ? undefined : own} isLoading={isLoading} />
+        <UsageMeters usage={node.status.tone === "error" ? undefined : own} isLoading={isLoading} />
         {tiles !== undefined && countOf(tiles) > 0 && <TileList tiles={tiles} isDense={isDense} morePath={path} />}
       </article>
     ),
