@@ -447,6 +447,9 @@ export class SwarmNode {
         'This node is already part of a swarm. Use "tsswarm swarm leave" to leave this swarm and join another one.',
       );
     }
+    // The next daemon would resume that leave in the new cluster.
+    if (hasUnfinishedLeave(this.#options))
+      throw preconditionError("this node has not finished leaving its cluster: run `tsswarm swarm leave` again");
     if (existsSync(join(this.#options.options.stateDir, "manager"))) {
       throw new SwarmError(
         "FailedPrecondition",

@@ -1,4 +1,4 @@
-// Tests that a node never reports a successful shutdown while tasks may be running.
+// Tests that a node never reports a successful shutdown while tasks may be running, and when it cannot join.
 
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -34,4 +34,14 @@ test("a node that was shut down joins no cluster, whose tasks a second shutdown 
   const { node } = openNode(t);
   await node.shutDown();
   await assert.rejects(node.join(SwarmJoinRequest.create(), t.signal), /shutting down; restart tsswarmd/);
+});
+
+test("a node whose leave failed joins no cluster, which its next daemon would leave", async (t) => {
+  const { dir, node } = openNode(t);
+  mkdirSync(join(dir, "node"));
+  writeFileSync(join(dir, "node/leaving"), "");
+  await assert.rejects(
+    node.join(SwarmJoinRequest.create({ remoteAddrs: ["127.0.0.1:x"] }), t.signal),
+    /not finished leaving.*swarm leave/,
+  );
 });
