@@ -12,12 +12,15 @@ import type { Connectivity, RouterOptions } from "./types.ts";
 const FAILURES_MAX = 4;
 /** How long after the last check HAProxy assumes that the daemon is gone. */
 const LEASE_MS = 15_000;
-const PROBED_MAX = { routes: 64, tasksPerRoute: 4 };
+/** For each check. The routes share them equally. */
+const PROBES_MAX = 256;
 const MAP = mapFile("state");
 
 export class RouterHealth {
   readonly #options: RouterOptions;
   #failures = 0;
+  /** Checks since the last session at which the cluster went on without this node. */
+  #missed = 0;
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -38,13 +41,19 @@ export class RouterHealth {
     { hasLeader, hasSession, isIsolated }: Connectivity,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    if (hasSession)
+    if (hasSession) {
+      this.#missed = 0;
       return isIsolated && (await this.#probeRoutes(signal)).includes(false)
         ? "it cannot reach tasks on other nodes"
         : undefined;
-    if (await hasLeader()) return "the cluster has a leader, but this node has no session";
-    // A partition looks like a lost quorum from here, so the router stays in use while it can serve anything.
+    }
+    if (await hasLeader()) {
+      this.#missed += 1;
+      return "the cluster has a leader, but this node has no session";
+    }
     const routes = await this.#probeRoutes(signal);
+    if (this.#missed >= FAILURES_MAX && routes.includes(false)) return "its routes are outdated";
+    // A partition looks like a lost quorum from here, so the router stays in use while it can serve anything.
     return routes.length > 0 && !routes.includes(true) ? "it reaches neither a leader nor any task" : undefined;
   }
 
@@ -56,12 +65,13 @@ export class RouterHealth {
       servers.filter(({ enabled }) => enabled),
       ({ backend }) => backend,
     );
+    const share = Math.max(1, Math.floor(PROBES_MAX / routes.size));
     return Promise.all(
       routes
         .values()
-        .take(PROBED_MAX.routes)
+        .take(PROBES_MAX)
         .map(async (tasks) => {
-          const probes = tasks.slice(0, PROBED_MAX.tasksPerRoute).map(({ addr }) => reaches(addr, signal));
+          const probes = tasks.slice(0, share).map(({ addr }) => reaches(addr, signal));
           return (await Promise.all(probes)).includes(true);
         }),
     );

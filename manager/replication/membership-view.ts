@@ -50,6 +50,11 @@ function isCaughtUp(match: Index, last: Index): boolean {
   return last - match <= CAUGHT_UP_ENTRIES && match > 0;
 }
 
+/** Whether this member knows that there is a leader. A learner starts no election, so it never forgets its last one. */
+export function confirmsLeader(views: readonly MemberView[]): boolean {
+  return views.some((view) => view.isSelf && !view.isLearner) && views.some((view) => view.isLeader && view.reachable);
+}
+
 /** Explains why there is no quorum and how to recover. */
 export function noQuorumMessage(views: readonly MemberView[]): string {
   const voters = views.filter((view) => !view.isLearner);

@@ -13,6 +13,7 @@ import { rootCertificate } from "../ca/handlers.ts";
 import { checkCallKeys } from "../ca/node-keys.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import type { LeaderLocator } from "../leader/locator.ts";
+import { confirmsLeader } from "../replication/membership-view.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { Store, StoreEvent } from "../store/store.ts";
 import { ACCESS } from "./access.ts";
@@ -69,7 +70,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
   const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {
     const response = rootCertificate(store.view());
     if (response === undefined) return nodeCa.getRootCaCertificate(request, context);
-    return Promise.resolve({ ...response, hasLeader: log.status().leader !== undefined });
+    return Promise.resolve({ ...response, hasLeader: confirmsLeader(log.members()) });
   };
   const membership = leaderProxy({
     ...forwarding,

@@ -74,3 +74,25 @@ test("a router without its daemon is healthy until a request reaches no task", a
   assert.equal(await health(), 503);
   assert.equal(await after(1, FOLLOWING), 200);
 });
+
+test("a lost quorum makes a router that was left behind healthy only if it reaches every route", async (t) => {
+  const { a, after, f } = await open(t);
+  assert.equal(await after(4, LEFT_BEHIND), 503);
+  assert.equal(await after(1, NO_QUORUM), 200);
+  f.unreachable.add(`127.0.0.1:${a.port}`);
+  assert.equal(await after(4, NO_QUORUM), 503);
+  await after(1, FOLLOWING);
+  await after(1, LEFT_BEHIND);
+  assert.equal(await after(4, NO_QUORUM), 200);
+});
+
+test("without a quorum, any one of a route's many tasks keeps a router healthy", async (t) => {
+  const { after, f, table } = await open(t);
+  const ports = [1, 2, 3, 4, 5, 6];
+  await f.serve({ ...table, endpoints: ports.map((port) => endpoint("a", { id: `t${port}`, port })) });
+  for (const survivor of ports) {
+    for (const port of ports) f.unreachable.add(`127.0.0.1:${port}`);
+    f.unreachable.delete(`127.0.0.1:${survivor}`);
+    assert.equal(await after(4, NO_QUORUM), 200);
+  }
+});

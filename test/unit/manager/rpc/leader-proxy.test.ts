@@ -58,7 +58,8 @@ test("the leader handles a forwarded call as the original caller, not as the for
   const nobody = { caller: { kind: "anonymous", addr: "10.0.0.99:1" } as const, signal: never };
   const request = { csrPem: Buffer.from("none"), token: "", availability: 0 as const };
   await assert.rejects(group.settle(ca.issueNodeCertificate(request, nobody)), { code: "Unauthenticated" });
-  const { certificatePem } = await group.settle(ca.getRootCaCertificate({}, nobody));
+  const { certificatePem, hasLeader } = await group.settle(ca.getRootCaCertificate({}, nobody));
+  assert.equal(hasLeader, true);
   assert.match(Buffer.from(certificatePem).toString(), /BEGIN CERTIFICATE/);
   await group.close();
 });
