@@ -80,7 +80,13 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
     },
     repair: async (leader) => {
       const view = leader.store.view();
-      if (isDeploying(view)) throw preconditionError("a deploy does not end");
+      const active = view.deployments.all().find((each) => !hasEnded(each));
+      if (active !== undefined) {
+        const steps = view.deploymentSteps
+          .byDeployment(active.id)
+          .map(({ message, name, state }) => [name, state, message]);
+        throw preconditionError(`a deploy does not end: ${JSON.stringify({ ...active, steps })}`);
+      }
       const specs = good.map((spec) => (needsRelease(view, spec) ? release(spec, "good") : spec));
       await send(leader, specs, 5 * TIMEOUT_MS);
     },

@@ -7,6 +7,7 @@ import { drains } from "./drains.ts";
 import { failovers } from "./failovers.ts";
 import type { Feature, World } from "./feature.ts";
 import { moves } from "./moves.ts";
+import { remedies } from "./remedies.ts";
 import { updates } from "./updates.ts";
 import { upkeep } from "./upkeep.ts";
 
@@ -16,6 +17,7 @@ export function createFeatures(world: World): readonly Feature[] {
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),
+    remedies(world),
     // Last, because its repair deploys to the repaired cluster.
     deploys(world, (spec) => features.reduce((result, { configure }) => configure?.(result) ?? result, spec)),
   ];

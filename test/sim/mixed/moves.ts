@@ -1,9 +1,6 @@
 // Moves volumes and cancels moves. Afterwards each volume must have one usable copy.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
-import { isHome } from "../../../manager/volumes/copies.ts";
-import { preconditionError } from "../../../proto/base/errors.ts";
-import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeMove_Phase as Phase } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
@@ -18,7 +15,6 @@ const { ACTIVE, SEALED } = VolumeDisk_State;
 export function moves({ fail, fork, nodes, trace, writes }: World): Feature {
   const random = fork();
   const phases = new Map<string, Phase>();
-  let wasRestored = false;
   const move: Command = async ({ control, store }) => {
     const name = pick(random, VOLUMES.slice(0, 2));
     const isMoving = store
@@ -43,26 +39,12 @@ export function moves({ fail, fork, nodes, trace, writes }: World): Feature {
     commands: [move],
     look: (view) => {
       writes.look(view);
-      wasRestored ||= view.volumeRestores.count() > 0;
       for (const { error, id, phase, targetNodeId, volumes } of view.volumeMoves.all()) {
         if (phases.get(id) === phase) continue;
         phases.set(id, phase);
         trace(`move ${id} of ${volumes.join()} to ${targetNodeId} enters phase ${phase} ${error}`);
         if (phase === Phase.FAILED && error === "") fail(`move ${id} fails without a reason`);
       }
-    },
-    // A restore with --node can separate the volumes of a task, and warns that a move must then unite them.
-    repair: async ({ control, store }) => {
-      const view = store.view();
-      const restore = view.volumeRestores.all().find(({ phase }) => phase < VolumeRestore_Phase.COMPLETE);
-      const active = restore ?? view.volumeMoves.all().find(isMoveActive);
-      if (active !== undefined) throw preconditionError(`an operation does not end: ${JSON.stringify(active)}`);
-      const [first, second] = VOLUMES.slice(1).map((name) => view.volumes.byName(name).find(isHome));
-      if (first === undefined || second === undefined || first.nodeId === second.nodeId) return;
-      if (!wasRestored) fail("the volumes of a task are separated without a restore");
-      nodes.get(first.nodeId)?.copies.remove(second.name);
-      await control.moveVolume({ name: second.name, nodeRef: first.nodeId, fromRef: "", dryRun: false }, LOCAL);
-      throw preconditionError("the volumes of a task stay separated");
     },
     restProblem: (view) => {
       const active = view.volumeMoves.all().find(isMoveActive);

@@ -1,0 +1,52 @@
+// Follows the managers' advice where a volume is meant to wait for an operator. Anywhere else, that is a violation.
+
+import { isHome } from "../../../manager/volumes/copies.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { restoreHoldOf } from "../../../proto/model/restore.ts";
+import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
+import { LOCAL } from "../../support/network-control.ts";
+import type { Feature, World } from "./feature.ts";
+import { VOLUMES } from "./stack.ts";
+
+const PAIR = VOLUMES.slice(1);
+
+export function remedies({ fail, nodes, trace }: World): Feature {
+  let isStateRestored = false;
+  /** A restore with --node separates the volumes of a task, with a warning. So does a move while no service has them. */
+  let maySeparate = false;
+  return {
+    restored: () => {
+      isStateRestored = true;
+    },
+    look: (view) => {
+      maySeparate ||=
+        view.volumeRestores.all().some(({ volume }) => PAIR.includes(volume)) ||
+        view.volumeMoves.all().some(({ services }) => services.length === 0);
+    },
+    repair: async ({ control, store }) => {
+      const view = store.view();
+      const active =
+        restoreHoldOf(view) ??
+        view.volumeRestores.all().find(({ phase }) => phase < VolumeRestore_Phase.COMPLETE) ??
+        view.volumeMoves.all().find(isBeforeCommit) ??
+        view.volumes.all().find(awaitsActivation);
+      if (active !== undefined) throw preconditionError(`an operation does not end: ${JSON.stringify(active)}`);
+      // A restored state does not know whether the move that sealed a home was committed.
+      const sealed = view.volumes.all().find((copy) => isHome(copy) && copy.disk?.state === VolumeDisk_State.SEALED);
+      const [first, second] = PAIR.map((name) => view.volumes.byName(name).find(isHome));
+      if (sealed !== undefined) {
+        if (!isStateRestored) fail(`the home of volume ${sealed.name} stays sealed`);
+        trace(`use ${sealed.name} on ${sealed.nodeId}`);
+        await control.useVolume({ name: sealed.name, nodeRef: sealed.nodeId, serviceRef: "", force: false }, LOCAL);
+      } else if (first !== undefined && second !== undefined && first.nodeId !== second.nodeId) {
+        if (!isStateRestored && !maySeparate) fail("the volumes of a task are separated");
+        nodes.get(first.nodeId)?.copies.remove(second.name);
+        await control.moveVolume({ name: second.name, nodeRef: first.nodeId, fromRef: "", dryRun: false }, LOCAL);
+      } else return;
+      throw preconditionError("the advice about a volume does not help");
+    },
+  };
+}
