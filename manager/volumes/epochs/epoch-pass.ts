@@ -12,7 +12,7 @@ import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { WakeTimes } from "../../wake-times.ts";
-import { putCopies } from "../copies.ts";
+import { isHome, putCopies } from "../copies.ts";
 import { relativesOf } from "./blocked.ts";
 import { followHighestEpoch } from "./follow.ts";
 import { epochJobsOf, isEpochJob, jobFor } from "./jobs.ts";
@@ -133,11 +133,15 @@ function retirementOf(tx: ReadTx, copy: NormalizedVolumeCopy): VolumeRetirement 
     const isEarly = tx.volumes.byName(copy.name).some((o) => awaitsActivation(o) && epochOf(o) >= retirement.epoch);
     return isEarly ? undefined : retirement;
   }
-  const active = relativesOf(tx, copy).filter(
+  // The source of a volume's first move has no lineage, and a restored state may lack the move.
+  const isMoved = copy.stale && diskStateOf(copy) === VolumeDisk_State.SEALED && lineageOf(copy) === "";
+  const homes = isMoved ? tx.volumes.byName(copy.name).filter(isHome) : [];
+  const active = (homes.length === 1 ? homes : relativesOf(tx, copy)).filter(
     (other) => !awaitsActivation(other) && diskStateOf(other) === VolumeDisk_State.ACTIVE,
   );
-  const epoch = Math.max(0, ...active.map(epochOf));
-  return epoch > epochOf(copy) ? { lineage: lineageOf(copy), epoch, diverged: true } : undefined;
+  const [newest = copy] = active.sort((a, b) => epochOf(b) - epochOf(a));
+  const epoch = epochOf(newest);
+  return epoch > epochOf(copy) ? { lineage: lineageOf(newest), epoch, diverged: true } : undefined;
 }
 
 function doesWork({ work }: VolumeJob, { $case, value }: Work): boolean {

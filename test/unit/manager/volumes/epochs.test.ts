@@ -174,7 +174,19 @@ test("the home follows an epoch that the state does not know, whichever node rep
       startAgain(cluster);
       assert.equal(cluster.first("db").nodeId, "b");
       assert.deepEqual(cluster.copies("data"), ["a: stale", "b: db"]);
+      assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
     }
+});
+
+test("the sealed source of a move that the state does not know is retired, also if it reports late", () => {
+  const cluster = stopped();
+  movedUnknown(cluster, SEALED);
+  cluster.lose("a");
+  cluster.settle();
+  cluster.bringBack("a");
+  cluster.settle();
+  assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
+  assert.equal(cluster.view.volumes.get("a.data")?.disk?.diverged, true);
 });
 
 test("the home follows it if the old node is lost, or during a held restore", () => {
