@@ -38,6 +38,7 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
       }
     },
     restProblem: (view) => (hasReplica(view) ? undefined : `volume ${REPLICATED} has no current replica`),
+    isRare: true,
     phases: {
       "replica: first transfer": (view) =>
         !hasReplica(view) && view.volumeJobs.all().some(({ work }) => work?.$case === "replicate"),

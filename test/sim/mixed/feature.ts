@@ -42,6 +42,8 @@ export interface Feature extends Pick<Workload, "disturb" | "fill" | "isRetrying
   readonly look?: (view: ReadTx) => void;
   /** Does what an operator must do after the faults. It is repeated if it throws a SwarmError. */
   readonly repair?: Command;
+  /** Few runs reach its phases, so the leader is killed in each of them. */
+  readonly isRare?: true;
   /** By name, such as "move: copying", whether an operation is in that phase. Each must meet a leader change. */
   readonly phases?: Readonly<Record<string, (view: ReadTx) => boolean>>;
 }

@@ -12,6 +12,7 @@ const RESTART_MAX_MS = 1_000;
 interface Phase {
   readonly name: string;
   readonly isIn: (view: ReadTx) => boolean;
+  readonly killRate: number;
   isActive: boolean;
   leaderChanges: number;
 }
@@ -25,9 +26,15 @@ export class PhaseTracker {
   constructor(world: World, features: readonly Feature[]) {
     this.#world = world;
     this.#random = world.fork();
-    this.#phases = features
-      .flatMap(({ phases = {} }) => Object.entries(phases))
-      .map(([name, isIn]) => ({ name, isIn, isActive: false, leaderChanges: 0 }));
+    this.#phases = features.flatMap(({ isRare, phases = {} }) =>
+      Object.entries(phases).map(([name, isIn]) => ({
+        name,
+        isIn,
+        killRate: isRare === true ? 1 : KILL_RATE,
+        isActive: false,
+        leaderChanges: 0,
+      })),
+    );
   }
 
   situations(): Readonly<Record<string, number>> {
@@ -43,7 +50,7 @@ export class PhaseTracker {
       phase.isActive = phase.isIn(view);
       if (!phase.isActive) continue;
       if (wasActive && isNewLeader) phase.leaderChanges += 1;
-      if (!wasActive && phase.leaderChanges === 0 && isFaulty() && this.#random.float() < KILL_RATE)
+      if (!wasActive && phase.leaderChanges === 0 && isFaulty() && this.#random.float() < phase.killRate)
         scheduler.after(0, () => this.#killLeader(phase));
     }
   }

@@ -34,6 +34,10 @@ export function remedies({ fail, nodes, trace }: World): Feature {
         view.volumeMoves.all().find(isBeforeCommit) ??
         view.volumes.all().find(awaitsActivation);
       if (active !== undefined) throw preconditionError(`an operation does not end: ${JSON.stringify(active)}`);
+      // A restored state retires no active copy without a lineage, because it could be an unrelated volume.
+      for (const { disk, name, nodeId, retirement, stale } of isStateRestored ? view.volumes.all() : [])
+        if (stale && retirement === undefined && disk?.state === VolumeDisk_State.ACTIVE && disk.lineage === "")
+          nodes.get(nodeId)?.copies.remove(name);
       // A restored state does not know whether the move that sealed a home was committed.
       const sealed = view.volumes.all().find((copy) => isHome(copy) && copy.disk?.state === VolumeDisk_State.SEALED);
       const [first, second] = PAIR.map((name) => view.volumes.byName(name).find(isHome));

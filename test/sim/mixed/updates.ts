@@ -5,12 +5,13 @@ import type { ReadTx } from "../../../manager/store/tx.ts";
 import { SteerUpdateRequest_Action as Steer } from "../../../proto/gen/control.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
 import { type UpdateStatus, UpdateStatus_State as State } from "../../../proto/gen/objects.ts";
+import { hasEnded } from "../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { UpdateChecks } from "../updates/checks.ts";
 import { pick } from "../updates/specs.ts";
 import { SECRET } from "./deploys.ts";
 import type { Command, Feature, World } from "./feature.ts";
-import { WEB } from "./stack.ts";
+import { STACK, WEB } from "./stack.ts";
 
 export function updates(world: World): Feature {
   const { fork, trace } = world;
@@ -42,7 +43,10 @@ export function updates(world: World): Feature {
   const some = (test: (status: UpdateStatus) => boolean) => (view: ReadTx) =>
     view.services.all().some(({ updateStatus }) => updateStatus !== undefined && test(updateStatus));
   return {
-    commands: [canary, canary, canary, canary, rotate],
+    // They can fail a deploy, and the rollback of the first one would leave the other features nothing to work on.
+    commands: [canary, canary, canary, canary, rotate].map(
+      (command) => async (leader) => isDeployed(leader.store.view()) && command(leader),
+    ),
     // The checks judge by the history of releases, part of which a restored cluster has lost.
     restored: () => void (isRestored = true),
     look: (view) => checks.look(view, isRestored ? [] : view.services.byName(WEB)),
@@ -54,4 +58,8 @@ export function updates(world: World): Feature {
       "canary: awaiting promotion": some((each) => each.state === State.PAUSED && each.canary > 0),
     },
   };
+}
+
+function isDeployed(view: ReadTx): boolean {
+  return view.deployments.all().some((each) => each.stack === STACK && (each.number > 1 || hasEnded(each)));
 }

@@ -28,6 +28,7 @@ export function roles({ admin, fail, fork, machines }: World, identities: Readon
       for (const { nodeId } of leader.log.members())
         if (view.nodes.get(nodeId)?.role !== MANAGER) fail(`${nodeId} is a worker and a member of the Raft group`);
     },
+    isRare: true,
     phases: Object.fromEntries(
       ["promoting", "joining", "demoting", "leaving"].map((step) => [`role change: ${step}`, isIn(step)]),
     ),

@@ -20,7 +20,7 @@ import { everySecond } from "./leader-calls.ts";
 import type { Router } from "./router.ts";
 import { taskReporter } from "./task-reporter.ts";
 
-const APPLY_RATE = 0.2;
+const APPLY_RATE = 0.1;
 
 export interface RestoreDeps {
   readonly routers: ReadonlyMap<string, Router>;
@@ -107,6 +107,7 @@ export function stateRestores(world: World, { identities, restored, routers }: R
         throw preconditionError("a node does not report");
       await control.resumeRecovery({ skip: halted.map(({ name }) => name) }, LOCAL);
     },
+    isRare: true,
     phases: {
       "state restore: awaiting reports": (view) => unreportedNodes(view).awaited.length > 0,
       "state restore: keeping tasks": (view) => restoreHoldOf(view)?.applying === false && keptIds.length > 0,
