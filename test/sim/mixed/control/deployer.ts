@@ -48,7 +48,7 @@ export function deployer({ fail, fork, trace }: World): Feature {
     const { id, meta, spec } = pick(random, [...servicesOf(store.view(), SHOP), ...store.view().services.byName(WEB)]);
     const changed = spec.autoscale
       ? { ...spec, autoscale: { ...spec.autoscale, max: LIMIT + 1 } }
-      : withReplicaCount(spec, random.int(0, 4));
+      : withReplicaCount(spec, pick(random, [0, 1, 2, 3, 6, 6]));
     const rollbackTo = spec.name !== WEB && random.float() < 0.3 ? 0 : undefined;
     trace(`${NAME} ${rollbackTo === 0 ? "rolls back" : `scales to ${replicasOf(changed)}`} ${spec.name}`);
     const request = UpdateServiceRequest.create({ id, version: meta.version, rollbackTo });
