@@ -9,6 +9,7 @@ import { type Canaries, checkCanary } from "./canary-checks.ts";
 import type { Change, Snapshot } from "./change.ts";
 import type { Containers, Moment } from "./containers.ts";
 import { describeChange } from "./describe-change.ts";
+import { ProbationChecks } from "./probation-checks.ts";
 import { ProgressChecks } from "./progress-checks.ts";
 import { checkPause, checkReferences, checkRollback } from "./rollback-checks.ts";
 import { SITUATIONS, type Situation } from "./situations.ts";
@@ -34,6 +35,7 @@ export class UpdateChecks {
   readonly canaries: Canaries = new Map();
   readonly situations: Record<string, number> = Object.fromEntries(SITUATIONS.map((name) => [name, 0]));
   readonly #parts: Parts;
+  readonly #probation: ProbationChecks;
   readonly #progress = new ProgressChecks();
   /** By service id. */
   readonly #watched = new Map<string, Watched>();
@@ -42,6 +44,9 @@ export class UpdateChecks {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#probation = new ProbationChecks(parts.fail, () =>
+      this.count("updates that waited for a new task to prove itself"),
+    );
   }
 
   count(situation: Situation): void {
@@ -56,6 +61,7 @@ export class UpdateChecks {
     if (view.version <= this.#version) return;
     this.#version = view.version;
     const { containers } = this.#parts;
+    this.#probation.look(view);
     const now = this.#parts.now();
     const nodes = new Map(view.nodes.all().map((node) => [node.id, node]));
     const services = all.filter(({ pendingDelete }) => !pendingDelete);

@@ -19,6 +19,10 @@ export const SITUATIONS = [
   "tasks added behind a canary",
   "slots added behind a canary",
   "start-first successors blocked by their predecessor",
+  "updates that waited for a new task to prove itself",
+  "renames rejected without --prune",
+  "renames with --prune",
+  "volumes handed to another service",
 ] as const;
 
 export type Situation = (typeof SITUATIONS)[number];

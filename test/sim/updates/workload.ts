@@ -2,10 +2,9 @@
 // Nodes are paused and drained, disks fill up, tasks are killed, and workers and leaders are lost. checks.ts checks
 // every commit.
 
-import { deploymentOf } from "../../../manager/control/stack/deployments.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { hasEnded } from "../../../proto/model/service/stack.ts";
+import { DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import type { SimAgent } from "../agent.ts";
 import { tolerating } from "../users.ts";
@@ -14,7 +13,9 @@ import type { Workload, WorkloadDeps } from "../workload.ts";
 import { UpdateChecks } from "./checks.ts";
 import { Commands } from "./commands.ts";
 import { Containers, type Moment } from "./containers.ts";
-import { STACK, pick } from "./specs.ts";
+import { deployHandover } from "./handovers.ts";
+import { SERVICES, pick } from "./specs.ts";
+import { secondWriter } from "./writer-checks.ts";
 
 const FAULTS_MS = 180_000;
 /** Long enough for a node to be declared down. */
@@ -71,12 +72,24 @@ export function updatesWorkload(deps: WorkloadDeps): Workload {
     managers: seed % 4 === 0 ? 3 : 1,
     hosts: containers,
     disturb,
-    act: (leader) => (random.float() < 0.1 ? tolerating(() => changeNode(leader.store)) : commands.act(leader)),
-    look: (view) => checks.look(view),
-    isOver: (view) => {
-      const deployment = view && deploymentOf(view, { stack: STACK, requestId: "" });
-      return view !== undefined && (deployment === undefined || hasEnded(deployment));
+    act: async (leader) => {
+      await (random.float() < 0.1 ? tolerating(() => changeNode(leader.store)) : commands.act(leader));
+      if (random.float() < 0.1)
+        await tolerating(async () => {
+          const situation = await deployHandover(leader, random);
+          if (situation !== undefined) checks.count(situation);
+        });
     },
+    look: (view) => {
+      checks.look(
+        view,
+        SERVICES.flatMap((name) => view.services.byName(name)),
+      );
+      const violation = secondWriter(view, ({ id }) => containers.stateOf(id));
+      if (violation !== undefined) fail(violation);
+    },
+    isOver: (view) =>
+      view?.deployments.all().every((each) => hasEnded(each) || each.state === DeploymentState.STORING) === true,
     repair: async (store) => {
       for (const agent of disturbed) agent.setDiskFull(false);
       for (const id of WORKERS) await setAvailability(store, id, ACTIVE);
