@@ -104,7 +104,9 @@ export function withUpdateCompleted(
   return {
     ...service,
     updateStatus,
-    workingSpec: hasRun ? undefined : (service.workingSpec ?? (back ? undefined : service.previousSpec)),
+    workingSpec: hasRun
+      ? undefined
+      : (service.workingSpec ?? (back && fresh.length === 0 ? undefined : service.previousSpec)),
   };
 }
 

@@ -86,6 +86,21 @@ for (const [when, between] of Object.entries(AFTER_THE_FIRST_BAD_UPDATE))
     assert.deepEqual(cluster.ids(), before);
   });
 
+test("a manual rollback that completes without a running task does not become the version that ran", async () => {
+  const rollback = { failureAction: UpdateConfig_FailureAction.CONTINUE, progressDeadlineMs: 5_000 };
+  const cluster = await running(rollsBack, (spec) => ({ ...spec, rollback: { ...spec.update, ...rollback } }));
+  await cluster.update([image("stuck:1")]);
+  await cluster.update([image("good:2")]);
+  cluster.pass(15);
+  const { id, meta } = cluster.web;
+  await cluster.client.updateService({ id, version: meta.version, spec: undefined, rollbackTo: 0 }, LOCAL);
+  cluster.pass(30);
+  assert.equal(cluster.web.updateStatus?.state, ROLLBACK_COMPLETED);
+  await cluster.update([image("sick:1")]);
+  cluster.pass(5);
+  assert.equal(cluster.web.spec.task.container.image, "good:2");
+});
+
 test("scaling between two bad updates is not undone by the rollback", async () => {
   const cluster = await running(rollsBack);
   await cluster.update([image("stuck:1")]);
