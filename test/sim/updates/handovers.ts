@@ -31,9 +31,14 @@ export async function deployHandover({ leading, store }: Running, random: Random
   const services = names.map((name) => {
     const mounts = name === writer ? [{ type: Mount_Type.VOLUME, source: "handed-over", target: "/data" }] : [];
     const container = { image: pick(random, ["good:1", "good:1", "good:1", "crash:1"]), mounts };
-    const update = { monitorMs: MONITOR_MS, failureAction: UpdateConfig_FailureAction.ROLLBACK };
+    const update = {
+      monitorMs: MONITOR_MS,
+      progressDeadlineMs: 8_000,
+      failureAction: UpdateConfig_FailureAction.ROLLBACK,
+    };
+    const rollback = { ...update, failureAction: UpdateConfig_FailureAction.CONTINUE };
     const placement = { constraints: [`node.id==${WORKERS[0]}`] };
-    return StackService.create({ spec: { name, update, task: { container, placement } } });
+    return StackService.create({ spec: { name, update, rollback, task: { container, placement } } });
   });
   const options = { prune: random.float() < 0.5, timeoutMs: 20_000 };
   const messages = stackMessages({ ...StackSpec.create({ name: DATA_STACK }), services }, options);

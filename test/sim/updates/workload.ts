@@ -14,7 +14,7 @@ import { UpdateChecks } from "./checks.ts";
 import { Commands } from "./commands.ts";
 import { Containers, type Moment } from "./containers.ts";
 import { deployHandover } from "./handovers.ts";
-import { SERVICES, pick } from "./specs.ts";
+import { SERVICES, STACK, pick } from "./specs.ts";
 import { secondWriter } from "./writer-checks.ts";
 
 const FAULTS_MS = 180_000;
@@ -88,8 +88,15 @@ export function updatesWorkload(deps: WorkloadDeps): Workload {
       const violation = secondWriter(view, ({ id }) => containers.stateOf(id));
       if (violation !== undefined) fail(violation);
     },
+    // The rollback of a handover may need its node, which only the repair activates.
     isOver: (view) =>
-      view?.deployments.all().every((each) => hasEnded(each) || each.state === DeploymentState.STORING) === true,
+      view?.deployments
+        .all()
+        .every((each) =>
+          each.stack === STACK
+            ? hasEnded(each) || each.state === DeploymentState.STORING
+            : each.state !== DeploymentState.DEPLOYING,
+        ) === true,
     repair: async (store) => {
       for (const agent of disturbed) agent.setDiskFull(false);
       for (const id of WORKERS) await setAvailability(store, id, ACTIVE);
