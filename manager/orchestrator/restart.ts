@@ -10,7 +10,13 @@ import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
-import { isMoving, sharesExclusiveResource, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
+import {
+  hasBorrowedRoom,
+  isMoving,
+  sharesExclusiveResource,
+  lacksStaticAddress,
+  predecessorOf,
+} from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -33,7 +39,7 @@ import { isInterrupted } from "./update/failure.ts";
 
 /**
  * A task that does not stop delays its successor by its grace period plus this margin, and at least a minute. One that
- * holds data or a host port delays it until it exits.
+ * holds data, a host port or capacity that the successor needs delays it until it exits.
  */
 const STOP_MARGIN_MS = 10_000;
 /** After an election in a large cluster, a healthy node hears of a stop only once it has reconnected. */
@@ -191,6 +197,7 @@ function startsAt(tx: ReadTx, current: NormalizedTask, now: UnixMs): UnixMs {
     .filter((task) => task.id !== current.id && task.id !== runsBeside && !isTerminatedOrLost(tx, task));
   const stopped = before.map((task) => {
     if (sharesExclusiveResource(current, task)) return Infinity;
+    if (task.id === current.replaces && hasBorrowedRoom(tx, current, task)) return Infinity;
     const graceMs = task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     const drainMs = task.routeTargets === undefined ? 0 : drainLimitMs(tx.services.get(task.serviceId));
     const waitMs = Math.max(STOP_WAIT_MIN_MS, drainMs + graceMs + STOP_MARGIN_MS);

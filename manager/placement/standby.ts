@@ -38,7 +38,7 @@ export function stopsBefore(tx: ReadTx, service: NormalizedService, task: Normal
  * Whether the task was placed using its predecessor's resources. It then stays a standby even if the order changes to
  * start-first.
  */
-function hasBorrowedRoom(tx: ReadTx, task: NormalizedTask, predecessor: NormalizedTask): boolean {
+export function hasBorrowedRoom(tx: ReadTx, task: NormalizedTask, predecessor: NormalizedTask): boolean {
   const node = task.nodeId === predecessor.nodeId ? tx.nodes.get(task.nodeId) : undefined;
   if (node === undefined || task.desiredState !== TaskState.READY || task.status.state < TaskState.ASSIGNED)
     return false;
