@@ -36,6 +36,8 @@ export function stateRestores(world: World, { identities, restored, routers }: R
   let lossMs = backupMs + random.int(2_000, 30_000);
   let saved: readonly Uint8Array[] | undefined;
   let version = 0;
+  /** As of the previous commit. Removing a service also stops its kept tasks. */
+  let serviceIds: readonly string[] = [];
   let keptIds: readonly string[] = [];
   const restore = async (
     { name: nodeId, process: { clock } }: Running,
@@ -93,9 +95,10 @@ export function stateRestores(world: World, { identities, restored, routers }: R
         if (
           keptIds.includes(task.id) &&
           !wantsToRun(task.desiredState) &&
-          !view.services.get(task.serviceId)?.pendingDelete
+          !(view.services.get(task.serviceId)?.pendingDelete ?? serviceIds.includes(task.serviceId))
         )
           fail(`the kept task ${task.id} of ${task.serviceName} is stopped before the backup is applied`);
+      serviceIds = view.services.all().map(({ id }) => id);
       keptIds = keptTasks(view).flatMap(({ desiredState, id }) => (wantsToRun(desiredState) ? id : []));
     },
     // A restore halts the recovery of a volume that no node has, and leaves the decision to the operator.
