@@ -5,6 +5,7 @@ import { encodeBackup } from "../../../../manager/backup/format.ts";
 import { restoreGroup } from "../../../../manager/backup/restore.ts";
 import { nodeReported } from "../../../../manager/dispatcher/restore/report-writes.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
+import { endReport } from "../../../../manager/volumes/reports.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
@@ -71,6 +72,8 @@ export function stateRestores(world: World, { identities, restored, routers }: R
     const dead = hold?.unreportedNodeIds.find((id) => !identities.has(id) && store.view().nodes.get(id));
     if (dead !== undefined) await control.removeNode({ ref: dead, force: true }, LOCAL);
     // Simulated managers have no agents that could report.
+    for (const { name } of machines)
+      if (store.view().nodes.get(name)?.volumesUnreported === true) await store.update((tx) => endReport(tx, name));
     const silent = machines.find(({ name }) => hold?.unreportedNodeIds.includes(name));
     if (silent !== undefined) await store.update(nodeReported(silent.name, []));
     else if (hold?.applying === false && (!isFaulty() || random.float() < APPLY_RATE)) {
