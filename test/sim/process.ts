@@ -56,6 +56,11 @@ export class SimProcess {
     return new Promise((resolve, reject) => this.run(() => void action().then(resolve, reject)));
   }
 
+  /** Delivers the outcome of a call that this process made, unless it is paused or dead by then. */
+  receive<T>(response: Promise<T>): Promise<T> {
+    return Promise.allSettled([response]).then(() => this.ask(() => response));
+  }
+
   pause(): void {
     this.#isPaused = true;
   }

@@ -50,7 +50,11 @@ export class AcmeServer {
       await clock.sleep(random.float() * DELAY_MAX_MS, signal);
       if (isFaulty() && random.float() < LOSS_RATE) throw new AcmeError("the connection to the CA broke");
     };
-    const request = <T>(handle: () => T | Promise<T>): Promise<T> => travel().then(handle).finally(travel);
+    const request = async <T>(handle: () => T | Promise<T>): Promise<T> => {
+      const response = await travel().then(handle);
+      await travel();
+      return response;
+    };
     if ((this.#accountKeyPem ??= accountKeyPem) !== accountKeyPem) fail("the cluster has a second ACME account");
     return {
       register: () => request(() => "account"),

@@ -68,9 +68,9 @@ export function autolock(world: World, identities: ReadonlyMap<string, Identity>
     const catchUp = async (): Promise<boolean> =>
       (await Promise.allSettled([log.readBarrier(signal)]))[0].status === "fulfilled";
     const confirm = (generation: number): Promise<unknown> =>
-      callLeader(world, ({ services }) =>
-        services.membership.confirmUnlockKey({ generation }, identity.context),
-      ).finally(() => process.clock.sleep(0, signal));
+      process.receive(
+        callLeader(world, ({ services }) => services.membership.confirmUnlockKey({ generation }, identity.context)),
+      );
     const lock = defined(daemon.lock, "the lock");
     return followUnlockKey(
       { ...rewriteDeps(daemon, identities), lock, history, nodeId, random, catchUp, confirm },

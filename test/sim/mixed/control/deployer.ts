@@ -5,7 +5,7 @@ import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
-import { User, UserRole } from "../../../../proto/gen/users.ts";
+import { User, UserRole, UserSpec } from "../../../../proto/gen/users.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { withReplicaCount } from "../../../../proto/model/service/autoscale.ts";
@@ -80,8 +80,12 @@ export function deployer({ fail, fork, trace }: World): Feature {
         stacks: [STACK, SHOP],
         allow: ["image=*", "host=*.example.com"],
       };
-      const credentials = [{ keyHash: NAME, expiresAtMs: Date.UTC(2100, 0) }];
-      const user = User.fromPartial({ id: NAME, spec: { ...spec, limits: { replicas: LIMIT } }, credentials });
+      const credentials = [{ keyHash: NAME, lifetimeMs: 0, expiresAtMs: Date.UTC(2100, 0) }];
+      const user = {
+        ...User.create({ id: NAME }),
+        spec: { ...UserSpec.create({ limits: { replicas: LIMIT } }), ...spec },
+        credentials,
+      };
       return store.update((tx) => tx.users.create(normalizeUser(user)));
     },
     commands: [act],

@@ -12,7 +12,6 @@ export function rewriteDeps(daemon: Daemon, identities: ReadonlyMap<string, Iden
   return {
     ...{ ...daemon, clock, storage, store },
     requestSnapshot: () => log.requestSnapshot(),
-    // The sleep holds the response back from a process that was paused or killed meanwhile.
-    renewNodeKey: (signal) => identity.renew().finally(() => clock.sleep(0, signal)),
+    renewNodeKey: () => process.receive(identity.renew()),
   };
 }

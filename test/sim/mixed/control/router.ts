@@ -62,7 +62,7 @@ export class Router implements AgentHooks {
     const traffic = routed.flatMap((serviceId) =>
       (targets.get(serviceId) ?? []).map(({ taskId }, index, { length }) => {
         const requests = Math.floor((total + index) / length);
-        return TrafficSample.create({ serviceId, taskId, requests, latencyCounts: [requests] });
+        return { ...TrafficSample.create({ serviceId, taskId, requests }), latencyCounts: [requests] };
       }),
     );
     await this.#send(connection, { intervalMs, traffic, waitingServiceIds: routed.filter((id) => !targets.has(id)) });

@@ -17,7 +17,7 @@ export function routes({ fork, hosts }: World, routers: ReadonlyMap<string, Rout
     agent: (nodeId) => defined(routers.get(nodeId), "a worker's router"),
     configure: (spec) => {
       if (spec.name !== WEB) return spec;
-      const route = RouteConfig.create({ hosts: ["www.example.com", ...pick(random, EXTRA_HOSTS)], port: 8080 });
+      const route = { ...RouteConfig.create({ port: 8080 }), hosts: ["www.example.com", ...pick(random, EXTRA_HOSTS)] };
       return { ...spec, routes: { routes: [route] } };
     },
     restProblem: ({ services, tasks }) => {
