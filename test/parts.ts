@@ -5,6 +5,7 @@ import type { FilesPart, Part, ToolPart } from "./runner/part.ts";
 import { SLOW_UNIT_TESTS } from "./runner/slow-unit-tests.ts";
 import { haproxyVariants, upgradeVariants } from "./runner/variants.ts";
 import { cachePath } from "./support/setup-cache.ts";
+import { numberInEnv } from "./support/whole-number.ts";
 
 /** Programs start faster with it. A full run of a lab suite goes without, so that its daemons run as installed. */
 const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
@@ -18,6 +19,10 @@ const IN_PROCESS = {
   env: CACHED_CHILDREN,
   timeoutMinutes: 15,
 };
+
+/** Each value of the variable selects other simulations. */
+const SEED = numberInEnv("TSSWARM_TEST_SEED") ?? 1;
+const NEW_SEEDS = 200;
 
 /** The tests in `test/NAME`, which run real containers or daemons. */
 function suite(name: string, options: Partial<FilesPart>): FilesPart {
@@ -76,10 +81,12 @@ export const PARTS: readonly Part[] = [
   tool("types", "quick", "tsc -b proto native manager agent deploy deploy/dashboard/web"),
   { name: "proto", patterns: ["test/releases/*.test.ts"], quick: { without: {} } },
   tool("format", "quick", "oxfmt --check"),
+  simulation("sim-mixed", "--mixed --seeds 16"),
   simulation("sim", "--seeds 200 --twice 5 --regressions"),
   simulation("sim-stacks", "--stacks --seeds 8"),
   simulation("sim-volumes", "--volumes --seeds 40 --twice 20"),
   simulation("sim-updates", "--updates --seeds 24"),
+  { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },
   {
     name: "week",
     patterns: ["test/sim/week/*.test.ts"],
