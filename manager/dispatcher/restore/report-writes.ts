@@ -3,8 +3,8 @@
 
 import { overlaps, parseIpRange } from "../../../proto/base/ip.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
-import type { NodeEntry } from "../../../proto/gen/networks.ts";
-import { Cluster, type NetworkAttachment, Task, TaskVolumes } from "../../../proto/gen/objects.ts";
+import type { NodeEntry, VirtualAddress } from "../../../proto/gen/networks.ts";
+import { Cluster, type NetworkAttachment, Node, Service, Task, TaskVolumes } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { isEncrypted } from "../../../proto/model/network/encryption.ts";
@@ -144,15 +144,37 @@ function attachmentAt(view: ReadTx, address: string): readonly NetworkAttachment
   return network === undefined ? [] : [{ networkId: network.id, addresses: [address] }];
 }
 
-/** Releases addresses that the lost manager reassigned to kept tasks from the backup's tasks on unreported nodes. */
+/** Releases addresses that the lost manager reassigned to kept tasks from services, unreported nodes and their tasks. */
 function releaseAddresses(view: ReadTx, kept: readonly NormalizedTask[], silentNodeIds: readonly string[]): Write[] {
   const keysOf = ({ addresses, networkId }: NetworkAttachment): string[] => addresses.map((at) => `${networkId}/${at}`);
   const taken = new Set(kept.flatMap(({ networks }) => networks.flatMap(keysOf)));
   const isFree = (network: NetworkAttachment): boolean => !keysOf(network).some((key) => taken.has(key));
-  return (taken.size === 0 ? [] : silentNodeIds)
+  if (taken.size === 0) return [];
+  const ingressId = view.networks.all().find(({ spec }) => spec.ingress)?.id ?? "";
+  const isLost = ({ address, networkId }: VirtualAddress): boolean => !isFree({ networkId, addresses: [address] });
+  const ofNodes = silentNodeIds
+    .filter((id) => !isFree({ networkId: ingressId, addresses: view.nodes.get(id)?.ingressAddresses ?? [] }))
+    .map((id): Write => (tx) => {
+      const node = tx.nodes.get(id);
+      if (node === undefined) return 0;
+      tx.nodes.update({ ...node, ingressAddresses: [] });
+      return Node.encode(node).finish().byteLength;
+    });
+  const ofServices = view.services
+    .all()
+    .filter(({ endpoint }) => endpoint?.virtualAddresses.some(isLost))
+    .map(({ id }): Write => (tx) => {
+      const service = tx.services.get(id);
+      if (service?.endpoint === undefined) return 0;
+      const virtualAddresses = service.endpoint.virtualAddresses.filter((each) => !isLost(each));
+      tx.services.update({ ...service, endpoint: { ...service.endpoint, virtualAddresses } });
+      return Service.encode(service).finish().byteLength;
+    });
+  const ofTasks = silentNodeIds
     .flatMap((id) => view.tasks.byNode(id))
     .filter(({ networks, status }) => !isTerminal(status.state) && !networks.every(isFree))
     .map(({ id }) => changed(id, (task) => ({ ...task, networks: task.networks.filter(isFree) })));
+  return [...ofNodes, ...ofServices, ...ofTasks];
 }
 
 function created(task: NormalizedTask): Write {

@@ -75,11 +75,7 @@ export function stateRestores(world: World, { identities, restored, routers }: R
     for (const { name } of machines)
       if (store.view().nodes.get(name)?.volumesUnreported === true) await store.update((tx) => endReport(tx, name));
     const silent = machines.find(({ name }) => hold?.unreportedNodeIds.includes(name));
-    if (silent !== undefined)
-      await store.update((tx) => {
-        nodeReported(silent.name, [])(tx);
-        tx.nodes.update({ ...defined(tx.nodes.get(silent.name), silent.name), volumesUnreported: false });
-      });
+    if (silent !== undefined) await store.update(nodeReported(silent.name, []));
     else if (hold?.applying === false && (!isFaulty() || random.float() < APPLY_RATE)) {
       trace("apply the restored backup");
       await control.applyRestore({}, LOCAL);

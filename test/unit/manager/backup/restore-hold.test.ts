@@ -342,3 +342,21 @@ test("a node that boots after the restore and finds its task dead does not prove
   assert.deepEqual(live(cluster, "db"), []);
   assert.match(waitsFor(cluster, "db"), /task young on host-n2 .* may run in its place/);
 });
+
+for (const holder of ["node", "service"])
+  test(`a kept task keeps the address that it took over from a ${holder} that was removed after the backup`, async () => {
+    const cluster = await restored(spec("web"));
+    const { networks, nodes, services } = cluster.view;
+    const held = (): readonly string[] =>
+      (holder === "node"
+        ? nodes.get("n2")?.ingressAddresses
+        : services.get("web")?.endpoint?.virtualAddresses.map(({ address }) => address)) ?? [];
+    const addresses = held();
+    const networkId = holder === "node" ? (networks.byName("ingress")[0]?.id ?? "") : "net";
+    const task = { ...saved(cluster, "web"), id: "young", serviceId: "new", serviceName: "new" };
+    report(cluster, "n1", [{ ...task, spec: webSpec().task, networks: [{ networkId, addresses }] }]);
+    cluster.setState("n2", NodeStatus_State.DOWN);
+    cluster.settle();
+    assert.deepEqual(cluster.view.tasks.get("young")?.networks, [{ networkId, addresses }]);
+    assert.ok(held().length > 0 && !held().some((address) => addresses.includes(address)), held().join());
+  });
