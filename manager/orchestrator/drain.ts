@@ -1,33 +1,40 @@
 // Moves tasks off drained nodes without reducing availability. A replicated task keeps running until its replacement
-// runs elsewhere. If the two cannot overlap, the replacement is a standby, and the handover pass stops the task. The
-// enforce pass replaces the tasks that may not stay. Some tasks also move before their host shuts down
-// (host-shutdown.ts).
+// runs elsewhere. If the two cannot overlap, the replacement is a standby, and the handover pass stops the task. Tasks
+// that can have neither are evicted (evictions.ts). The enforce pass replaces the tasks that may not stay. Some tasks
+// also move before their host shuts down (host-shutdown.ts).
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE, REBALANCE_CAUSE } from "../../proto/model/service/move-plan.ts";
+import { DRAIN_STANDBYS, STANDBYS } from "../../proto/model/features.ts";
+import { DRAIN_CAUSE, movesStopFirst, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isJob, replicasOf } from "../../proto/model/service/mode.ts";
-import { isServing } from "../../proto/model/task/state.ts";
+import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import { isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { fitsAnyNode } from "../placement/choose.ts";
-import { placementRequestOf } from "../placement/request.ts";
 import { predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { isSuspended } from "./update/held-back.ts";
+import { Evictions } from "./evictions.ts";
 import { movesBeforeShutdown } from "./host-shutdown.ts";
-import { replaceTask, stopTask } from "./new-task.ts";
+import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf, tasksOnNode } from "./slots.ts";
 
 interface Run {
   readonly now: UnixMs;
   readonly limit: number;
+}
+
+interface Found {
+  readonly task: NormalizedTask;
+  readonly service: NormalizedService;
+  readonly slot: Slot;
 }
 
 export class DrainPass implements Pass {
@@ -37,18 +44,27 @@ export class DrainPass implements Pass {
   readonly #dirtyTasks = new Set<string>();
   /** Tasks whose node changed, so that a move may no longer be needed. */
   readonly #turnedTasks = new Set<string>();
+  /** Services whose update changed its state, so that a move may no longer wait for it. */
+  readonly #dirtyServices = new Set<string>();
+  readonly #evictions: Evictions;
 
   constructor(newId: NewId) {
     this.#newId = newId;
+    this.#evictions = new Evictions(newId);
   }
 
   observe(event: StoreEvent): void {
+    this.#evictions.observe(event);
     if (event.kind === "node") this.#dirtyNodes.add(event.object.id);
-    else if (event.kind === "task") {
-      this.#dirtyTasks.add(event.object.id);
-      // A task whose other move was abandoned still has to leave.
-      if (event.object.cause === REBALANCE_CAUSE || (event.action === "remove" && isPlaceholder(event.object)))
-        this.#dirtyTasks.add(event.object.replaces);
+    else if (event.kind === "service" && event.action === "update") {
+      if (event.object.updateStatus?.state !== event.old?.updateStatus?.state) this.#dirtyServices.add(event.object.id);
+    } else if (event.kind === "task") {
+      const { cause, desiredState, id, replaces, status } = event.object;
+      this.#dirtyTasks.add(id);
+      // A task whose successor was withdrawn still has to leave. The restart policy decides about a failed attempt.
+      const hasFailed = isTerminal(status.state) && (cause === DRAIN_CAUSE || cause === UPDATE_CAUSE);
+      if (replaces !== "" && !hasFailed && (event.action === "remove" || !wantsToRun(desiredState)))
+        this.#dirtyTasks.add(replaces);
     }
   }
 
@@ -58,36 +74,48 @@ export class DrainPass implements Pass {
       for (const task of tasks) this.#turnedTasks.add(task.id);
       return tasks.length;
     });
+    const servicesSeen = visit(tx, this.#dirtyServices, (id) => {
+      const tasks = tx.tasks.byService(id);
+      for (const task of tasks) if (isVacating(tx.nodes.get(task.nodeId))) this.#dirtyTasks.add(task.id);
+      return tasks.length;
+    });
     const turnedSeen = visit(tx, this.#turnedTasks, (id) => this.#task(tx, { id, isTurned: true }, { now, limit }));
-    const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, { id, isTurned: false }, { now, limit }));
-    return nodesSeen && turnedSeen && tasksSeen ? null : now;
+    const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, { id }, { now, limit }));
+    if (!(nodesSeen && servicesSeen && turnedSeen && tasksSeen)) return now;
+    return this.#evictions.run(tx, now, (id) => this.#task(tx, { id, mayEvict: true }, { now, limit }));
   }
 
-  #task(tx: WriteTx, { id, isTurned }: { readonly id: string; readonly isTurned: boolean }, run: Run): StepResult {
+  #task(
+    tx: WriteTx,
+    {
+      id,
+      isTurned = false,
+      mayEvict = false,
+    }: { readonly id: string; readonly isTurned?: boolean; readonly mayEvict?: boolean },
+    run: Run,
+  ): StepResult {
     const task = tx.tasks.get(id);
     const node = task === undefined ? undefined : tx.nodes.get(task.nodeId);
-    if (task === undefined || node === undefined || !isServing(task)) return 1;
+    if (task === undefined || node === undefined || !wantsToRun(task.desiredState) || isTerminal(task.status.state))
+      return 1;
     if (!isTurned && !isVacating(node)) return 1;
     const service = tx.services.get(task.serviceId);
     const slot = slotOf(tx, task);
-    if (service === undefined || service.pendingDelete || slot === undefined) return 1;
+    if (service === undefined || service.pendingDelete || isGlobal(service.spec) || slot === undefined) return 1;
     const found = { task, service, slot };
-    const isDrained = replicasOf(service.spec) !== undefined && isDrainedGracefully(task, node);
-    if (isDrained || movesBeforeShutdown(tx, task, service)) return this.#move(tx, found, run);
-    return isMoveCancelled(found, node) && !stopTask(tx, slot.current, run.limit) ? "full" : 1;
+    const isDrained = isDrainedGracefully(task, node);
+    if (!isDrained && !movesBeforeShutdown(tx, task, service))
+      return isMoveCancelled(found, node) && !stopTask(tx, slot.current, run.limit) ? "full" : 1;
+    // Its successor is already starting, and the succeed pass completes the move.
+    if (slot.outgoing?.id === id && !isSuspended(slot, service)) return 1;
+    if (!hasNoStandby(tx, found) || isHeldByVolume(tx, service, task)) return this.#move(tx, found, run);
+    if (mayEvict) this.#evictions.evict(tx, found, run);
+    else this.#evictions.add(id);
+    return 1;
   }
 
-  #move(
-    tx: WriteTx,
-    {
-      task,
-      service,
-      slot,
-    }: { readonly task: NormalizedTask; readonly service: NormalizedService; readonly slot: Slot },
-    run: Run,
-  ): StepResult {
-    // Its successor is already starting, and the succeed pass completes the move.
-    if (slot.outgoing?.id === task.id && !isSuspended(slot, service)) return 1;
+  #move(tx: WriteTx, { task, service }: Found, run: Run): StepResult {
+    if (!isServing(task) || isJob(service.spec)) return 1;
     const { restarts, restartedAtMs } = task;
     const options = {
       ...run,
@@ -100,20 +128,22 @@ export class DrainPass implements Pass {
   }
 }
 
-/** Whether a task of a drained node stays for now. This pass moves a service's task once it is running. */
-export function staysInDrain(
-  tx: ReadTx,
-  { task, service }: { readonly task: NormalizedTask; readonly service: NormalizedService },
-  node: NormalizedNode,
-): boolean {
+/** Whether the task can leave only by eviction. */
+function hasNoStandby(tx: WriteTx, { task, service }: Found): boolean {
+  if (isPlaceholder(task)) return false;
+  if (isJob(service.spec)) return true;
+  const hasAddress = hasStaticAddress(service, task);
+  // The others move once they run. Another drain may have just stopped a predecessor, and a successor that waits for
+  // its address could lose its room.
+  if (!isServing(task)) return !hasStarted(task) && task.replaces === "" && !hasAddress;
+  if (usesStandby(service.spec)) return false;
+  return hasAddress ? !tx.allows(STANDBYS) : movesStopFirst(service.spec) && !tx.allows(DRAIN_STANDBYS);
+}
+
+/** Whether the task stays until this pass moves it. One that is not needed yet is simply replaced. */
+export function staysInDrain(tx: ReadTx, task: NormalizedTask, node: NormalizedNode): boolean {
   if (!isDrainedGracefully(task, node)) return false;
-  if (!isJob(service.spec)) {
-    if (isServing(task)) return true;
-    if (isPlaceholder(task) || predecessorOf(tx, task) !== undefined) return false;
-    // It is all that its slot has, possibly because another drain has just stopped its predecessor.
-    if (hasStarted(task) || task.replaces !== "") return true;
-  }
-  return isHeldByVolume(tx, service, task) || !fitsAnyNode(tx, placementRequestOf(tx, task));
+  return isServing(task) || (!isPlaceholder(task) && predecessorOf(tx, task) === undefined);
 }
 
 function isDrainedGracefully(task: NormalizedTask, node: NormalizedNode): boolean {
@@ -123,10 +153,7 @@ function isDrainedGracefully(task: NormalizedTask, node: NormalizedNode): boolea
 }
 
 /** Whether the drain was cancelled before the move completed. */
-function isMoveCancelled(
-  { task, slot }: { readonly task: NormalizedTask; readonly slot: Slot },
-  node: NormalizedNode,
-): boolean {
+function isMoveCancelled({ task, slot }: Found, node: NormalizedNode): boolean {
   const { current, outgoing } = slot;
   return (
     outgoing?.id === task.id &&
@@ -138,6 +165,6 @@ function isMoveCancelled(
   );
 }
 
-function isVacating({ description, spec }: NormalizedNode): boolean {
-  return spec.availability === NodeSpec_Availability.DRAIN || description.shuttingDown;
+function isVacating(node: NormalizedNode | undefined): boolean {
+  return node?.spec.availability === NodeSpec_Availability.DRAIN || node?.description.shuttingDown === true;
 }

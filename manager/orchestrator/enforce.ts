@@ -9,7 +9,8 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
-import { VOLUME_CAUSE, usesStandby } from "../../proto/model/service/move-plan.ts";
+import { STANDBYS } from "../../proto/model/features.ts";
+import { DRAIN_CAUSE, VOLUME_CAUSE, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
@@ -26,7 +27,7 @@ import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { staysInDrain } from "./drain.ts";
-import { replaceTask, stopTask } from "./new-task.ts";
+import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, tasksOnNode, wasAssigned } from "./slots.ts";
 
 interface Run {
@@ -104,9 +105,21 @@ export class EnforcePass implements Pass {
     if (runsOn && (!isServing(old) || slotOf(tx, old)?.outgoing?.id === id)) return 1;
     const { restarts, restartedAtMs } = old;
     const options = { ...run, id: this.#newId(), delayMs: 0, restarts: { restarts, restartedAtMs } };
-    const standby = runsOn ? { startFirst: true, cause: VOLUME_CAUSE } : {};
+    const reserves = reservesRoom(tx, service, old);
+    if (reserves) this.#dirtyTasks.add(id);
+    const standby = runsOn || reserves ? { startFirst: true, cause: runsOn ? VOLUME_CAUSE : DRAIN_CAUSE } : {};
     return replaceTask(tx, { old, service }, { ...options, ...standby }) ? 1 : "full";
   }
+}
+
+/**
+ * Whether a forced drain creates a standby, and stops the task in the next run. A successor that waited for the static
+ * address would get its node only when the task exits, in an order that no plan can predict.
+ */
+function reservesRoom(tx: WriteTx, service: NormalizedService, task: NormalizedTask): boolean {
+  const node = tx.nodes.get(task.nodeId);
+  if (node === undefined || !isForceDrained(node) || !isServing(task) || isJob(service.spec)) return false;
+  return hasStaticAddress(service, task) && tx.allows(STANDBYS);
 }
 
 /** Whether the task stays on an unsuitable node until a successor is possible. Only `drain --force` overrides this. */
@@ -135,7 +148,7 @@ function staysUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService
   // The restart pass handles tasks that exited on their own.
   if (isTerminal(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
-  if (node !== undefined && staysInDrain(tx, { task, service }, node)) return Infinity;
+  if (node !== undefined && staysInDrain(tx, task, node)) return Infinity;
   return node !== undefined && isFit(tx, node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
 }
 

@@ -4,9 +4,9 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { isMoveCause, leastAvailable } from "../../proto/model/service/move-plan.ts";
+import { canSpareTask, isMoveCause } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
@@ -109,8 +109,7 @@ function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 /** Whether the service can do without one more task. */
 function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
   if (isOnDownNode(tx, outgoing)) return true;
-  if (isMoveCause(standby.cause))
-    return tx.tasks.byService(service.id).filter(isServing).length > leastAvailable(service.spec);
+  if (isMoveCause(standby.cause)) return canSpareTask(service.spec, tx.tasks.byService(service.id));
   if (standby.cause !== UPDATE_CAUSE) return true;
   return !isPaused(service.updateStatus) && isWithinParallelism(tx, service, standby);
 }

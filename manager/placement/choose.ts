@@ -6,14 +6,12 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
-import type { ReadTx } from "../store/tx.ts";
 import { PreferenceTree } from "./preference-tree.ts";
 import type { ChooserInput, Chooser } from "./chooser.ts";
-import { eligibilityOf } from "./eligibility.ts";
 import { type Filter, type PlacementRequest, acceptsAll, explainNoSuitableNode, filtersFor } from "./filters.ts";
 import { LevelSpread } from "./level-spread.ts";
 import type { LoadBook } from "./load-book.ts";
-import { NodeLoad } from "./node-load.ts";
+import type { NodeLoad } from "./node-load.ts";
 
 export function chooserFor(choice: ChooserInput): Chooser {
   const { book, request, filters } = choice;
@@ -29,17 +27,6 @@ export function chooseAmong(loads: readonly NodeLoad[], choice: Omit<ChooserInpu
   const fit = new Set(loads);
   const filters = [{ accepts: (load: NodeLoad) => fit.has(load), reason: () => "", refusals: () => [] }];
   return chooserFor({ ...choice, filters }).next();
-}
-
-/** For callers without a load book. It reads only the tasks of eligible nodes, until one has room. */
-export function fitsAnyNode(tx: ReadTx, request: PlacementRequest): boolean {
-  const filters = filtersFor(request);
-  const { includes } = eligibilityOf(filters);
-  return tx.nodes
-    .all()
-    .some(
-      (node) => includes(new NodeLoad(node, [])) && acceptsAll(filters, new NodeLoad(node, tx.tasks.byNode(node.id))),
-    );
 }
 
 /** Offers only the node that the task belongs to. */

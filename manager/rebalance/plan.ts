@@ -71,14 +71,22 @@ export function nextMove(
   const source = sources.find((load) => load.tasksOf(service.id) > 1 || !filled.has(load.node.id));
   const task = up.find(({ nodeId }) => nodeId === source?.node.id);
   if (source === undefined || task === undefined) return undefined;
+  const target = successorNode(view, { book, task, now });
+  if (target === undefined || target.node.description.diskNearlyFull) return undefined;
+  const reason = reasonOf(service, { source, target });
+  return reason === undefined ? undefined : { task, from: source.node, to: target.node, reason };
+}
+
+/** Returns the node that the scheduler would choose if the task moved now. */
+export function successorNode(
+  view: ReadTx,
+  { book, task, now }: { readonly book: LoadBook; readonly task: NormalizedTask; readonly now: UnixMs },
+): NodeLoad | undefined {
   const successor = { ...task, nodeId: "", replaces: "", meta: { ...task.meta, createdAtMs: now } };
   const request = { ...placementRequestOf(view, successor), isPlanned: true };
   const general = filtersFor(request);
   const filters = general.concat(volumeFilter({ tx: view, book, task: successor, filters: general }) ?? []);
-  const target = chooserFor({ book, request, filters, now }).next();
-  if (target === undefined || target.node.description.diskNearlyFull) return undefined;
-  const reason = reasonOf(service, { source, target });
-  return reason === undefined ? undefined : { task, from: source.node, to: target.node, reason };
+  return chooserFor({ book, request, filters, now }).next();
 }
 
 /** Plans up to `max` consecutive moves for these services in the order of their IDs, applying each to the book. */

@@ -2,6 +2,7 @@
 // while it has unprocessed tasks, or after an event that may let it be placed.
 
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { lacksStaticAddress, staticNetworks } from "../placement/standby.ts";
@@ -111,6 +112,8 @@ export class Groups {
  * their slot has just released. Tasks that depend on other services come last.
  */
 function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
+  // Its predecessor was stopped because there is room now (orchestrator/evictions.ts).
+  if (task.cause === DRAIN_CAUSE && task.replaces === "") return 0;
   if (task.replaces !== "" && staticNetworks(task).length > 0 && !lacksStaticAddress(task)) return 0;
   if (task.generation > 1 && task.spec.container.mounts.some((mount) => storageKindOf(mount) === "local")) return 1;
   return isAttracted ? 3 : 2;
@@ -118,10 +121,11 @@ function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
 
 /**
  * Tasks with per-slot mounts are grouped by slot. A possible standby is alone, because it may use its predecessor's
- * resources.
+ * resources. So is an evicted task's successor, which has its own turn.
  */
 function keyOf({
   id,
+  cause,
   desiredState,
   replaces,
   serviceId,
@@ -131,7 +135,7 @@ function keyOf({
   slot,
   nodeId,
 }: NormalizedTask): string {
-  if (replaces !== "" && desiredState === TaskState.READY) return id;
+  if (replaces === "" ? cause === DRAIN_CAUSE : desiredState === TaskState.READY) return id;
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();
   return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : spec.container.mounts.some(isPerSlot) ? slot : ""}`;
 }

@@ -189,6 +189,14 @@ export const STANDBYS: Feature = {
   otherwise: "leave out at first",
 };
 
+/** An older leader would start such a standby beside its predecessor. Nothing is stored. */
+export const DRAIN_STANDBYS: Feature = {
+  level: 4,
+  what: "preparing a task before a stop-first drain stops the old one",
+  fields: [],
+  otherwise: "leave out at first",
+};
+
 const WORKING_SPEC: Feature = {
   level: 3,
   what: "the last version of a service that ran",
@@ -335,6 +343,7 @@ export const FEATURES: readonly Feature[] = [
   HOST_ANSWERS,
   LOCAL_IMAGE,
   STANDBYS,
+  DRAIN_STANDBYS,
   LOG_CONFIG,
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,

@@ -2,7 +2,8 @@
 // tasks must keep running. The orchestrator applies them and the CLI displays them. Pure.
 
 import { UpdateConfig_Order } from "../../gen/specs.ts";
-import type { NormalizedServiceSpec } from "../objects.ts";
+import type { NormalizedServiceSpec, NormalizedTask } from "../objects.ts";
+import { isServing } from "../task/state.ts";
 import { replicasOf } from "./mode.ts";
 import { hasExclusiveData } from "../volume/storage.ts";
 import { updatePlanOf } from "./update-plan.ts";
@@ -45,4 +46,9 @@ export function movesStopFirst(spec: NormalizedServiceSpec): boolean {
 export function leastAvailable(spec: NormalizedServiceSpec): number {
   const replicas = replicasOf(spec) ?? 0;
   return spec.minAvailable ?? Math.max(0, replicas - updatePlanOf(spec.update).parallelism);
+}
+
+/** Whether enough of the service's tasks keep running if one more stops. */
+export function canSpareTask(spec: NormalizedServiceSpec, tasks: readonly NormalizedTask[]): boolean {
+  return tasks.filter(isServing).length > leastAvailable(spec);
 }

@@ -130,8 +130,6 @@ test("a drain puts every task where its plan says, also after another drain", as
     fc.constantFrom([], ["--move-volumes"], ["--force"]),
   );
   const property = fc.asyncProperty(layout, fc.tuple(drain, drain), async (start, drains) => {
-    // These tasks are placed in the order in which their predecessors exit.
-    fc.pre(!drains.flat(2).includes("--force") || !start.shapes.some(({ traits }) => traits.includes("address")));
     const cluster = clusterOf({ ...start, shapes: [...start.shapes, { replicas: 2, cpus: 2, traits: ["volume"] }] });
     for (const words of drains)
       await checkPlan(cluster, ["node", "drain", ...words.flat()], {
@@ -140,6 +138,20 @@ test("a drain puts every task where its plan says, also after another drain", as
       });
   });
   await fc.assert(property, RUNS);
+});
+
+test("a forced drain places the successor of a task with a static address before that task exits", () => {
+  const cluster = clusterOf({ shapes: [{ replicas: 1, cpus: 5, traits: ["address"] }], late: [] });
+  const old = cluster.first("id9");
+  cluster.setAvailability(old.nodeId, DRAIN, { force: true });
+  while (cluster.run());
+  assert.deepEqual(cluster.running("id9"), []);
+  const target = cluster.wanted("id9")[0]?.nodeId;
+  cluster.settle();
+  assert.deepEqual(
+    cluster.running("id9").map(({ nodeId }) => nodeId),
+    [target],
+  );
 });
 
 test("a rebalance makes the moves of its dry run", async () => {

@@ -187,8 +187,17 @@ test("a drain during an update does not stop a task for a version that cannot be
   await cluster.update([image("missing:1")]);
   cluster.fake.run();
   cluster.fake.setAvailability(cluster.fake.running(cluster.web.id).at(-1)?.nodeId ?? "", NodeSpec_Availability.DRAIN);
+  const images = cluster.images();
+  cluster.fake.afterRun = () => {
+    if (cluster.web.updateStatus?.state !== PAUSED) assert.deepEqual(cluster.ids(), before);
+  };
   cluster.pass(60);
-  assert.deepEqual(cluster.ids(), before);
+  // Once the update has paused, the task moves at its own version.
+  assert.deepEqual(
+    before.filter((id) => !cluster.ids().includes(id)),
+    before.slice(-1),
+  );
+  assert.equal(cluster.images(), images);
 });
 
 for (const [what, change, sentence] of [
