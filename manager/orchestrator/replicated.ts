@@ -7,6 +7,7 @@ import { isCanaryTask, pendingCanary } from "../../proto/model/routes/canary.ts"
 import { mayBeDraining } from "../../proto/model/routes/drain.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { UPDATE_CAUSE, isRollback, isUpdateHeld, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { isOnProbation } from "../../proto/model/service/update-waits.ts";
 import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
@@ -56,7 +57,11 @@ export class ReplicatedPass implements Pass {
       if (missing === 0) continue;
       const result =
         missing < 0
-          ? vacate(tx, { service, slots: surplus(tx, { service, held: group.held }, -missing) }, run.limit)
+          ? vacate(
+              tx,
+              { service, slots: surplus(tx, { service, held: group.held, now: run.now }, -missing) },
+              run.limit,
+            )
           : this.#fill(tx, { service, taken, missing, isCanary: group.isCanary }, run);
       if (result === "full") return result;
     }
@@ -144,23 +149,26 @@ function vacate(
  * replicas, then the highest numbers (SwarmKit's order). Data takes precedence. Slots with per-slot volumes are removed
  * from the highest down, so a replica count always has the same volumes, and the last replica is the one on its
  * volumes' home, or else on their data. A traffic canary that was given up goes before any other slot without
- * data of its own.
+ * data of its own. Running tasks of a version on probation go before other running tasks.
  */
 function surplus(
   tx: ReadTx,
-  { service, held }: { readonly service: NormalizedService; readonly held: readonly Slot[] },
+  { service, held, now }: { readonly service: NormalizedService; readonly held: readonly Slot[]; readonly now: UnixMs },
   count: number,
 ): readonly Slot[] {
+  const unproven = isOnProbation(tx, service, now) ? service.specVersion : undefined;
+  const rankOf = ({ specVersion, status }: NormalizedTask): number =>
+    status.state !== TaskState.RUNNING ? 0 : specVersion === unproven ? 1 : 2;
   const ranked = held
-    .map((slot) => ({ slot, running: (slot.outgoing ?? slot.current).status.state === TaskState.RUNNING, crowd: 0 }))
-    .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);
+    .map((slot) => ({ slot, rank: rankOf(slot.outgoing ?? slot.current), crowd: 0 }))
+    .sort((a, b) => b.rank - a.rank || a.slot.slot - b.slot.slot);
   const crowds = new Map<string, number>();
   for (const each of ranked) {
     const { nodeId } = each.slot.outgoing ?? each.slot.current;
     each.crowd = crowds.get(nodeId) ?? 0;
     crowds.set(nodeId, each.crowd + 1);
   }
-  ranked.sort((a, b) => Number(b.running) - Number(a.running) || a.crowd - b.crowd || a.slot.slot - b.slot.slot);
+  ranked.sort((a, b) => b.rank - a.rank || a.crowd - b.crowd || a.slot.slot - b.slot.slot);
   const hasSlotData = exclusiveMounts(service.spec).some(isPerSlot);
   if (hasSlotData || (pendingCanary(service.updateStatus) !== undefined && isCanaryInPlace(service)))
     ranked.sort((a, b) => a.slot.slot - b.slot.slot);

@@ -1,11 +1,16 @@
 // Manual control of a rolling update: pause, resume and promote.
 
+import type { UnixMs } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { isOnProbation } from "../../../proto/model/service/update-waits.ts";
+import { isOutdated } from "../../../proto/model/task/outdated.ts";
+import { TaskState, isServing } from "../../../proto/model/task/state.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import { type ServiceDeps, findService } from "./services.ts";
 import { invalidField } from "../validate/fields.ts";
 
@@ -17,6 +22,17 @@ export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRe
     tx.services.update({ ...service, updateStatus: steered(service, request.action) });
   });
   return findService(store.view(), id);
+}
+
+/** Whether resuming would give up spared tasks for a version that has only crashed. A repeated command must not. */
+export function staysPaused(tx: ReadTx, service: NormalizedService, now: UnixMs): boolean {
+  if (!isPaused(service.updateStatus) || !isOnProbation(tx, service, now)) return false;
+  const tasks = tx.tasks.byService(service.id);
+  const exited = tasks.filter(({ status: { state } }) => state === TaskState.FAILED || state === TaskState.COMPLETE);
+  return (
+    exited.some(({ specVersion }) => specVersion === service.specVersion) &&
+    tasks.some((task) => isServing(task) && isOutdated(tx, task, service))
+  );
 }
 
 /** Returns the status of a resumed update. Slots that already failed are neither counted again nor retried. */

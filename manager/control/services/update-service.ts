@@ -32,7 +32,7 @@ import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { renameWarnings } from "./second-writer.ts";
-import { resumed } from "./steer-update.ts";
+import { resumed, staysPaused } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
@@ -216,7 +216,7 @@ function changedService(
     const { dockerForm } = spec;
     const same =
       dockerForm === service.spec.dockerForm ? service : { ...service, spec: { ...service.spec, dockerForm } };
-    return isPaused(status) ? { ...same, updateStatus: resumed(status) } : same;
+    return isPaused(status) && !staysPaused(tx, service, tx.atMs) ? { ...same, updateStatus: resumed(status) } : same;
   }
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));

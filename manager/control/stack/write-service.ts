@@ -28,7 +28,7 @@ import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims, checkConflicts } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
-import { promoted } from "../services/steer-update.ts";
+import { promoted, staysPaused } from "../services/steer-update.ts";
 import { lastWorkingSpec } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
@@ -57,7 +57,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const spec = resolveReferences(tx, normalizeServiceSpec(step.service));
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = withRollbackSpec(tx, step);
-  const service = before === undefined ? created(writer, spec) : unpaused(withSpec(tx, before, spec));
+  const service = before === undefined ? created(writer, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, before?.spec);
@@ -93,9 +93,9 @@ function created({ tx, newId }: Writer, spec: NormalizedServiceSpec): Normalized
 }
 
 /** A deploy applies to all tasks, so it resumes an earlier update that is paused or held by a canary. */
-function unpaused(service: NormalizedService): NormalizedService {
+function unpaused(tx: WriteTx, service: NormalizedService): NormalizedService {
   const { updateStatus: status } = service;
-  if (status === undefined) return service;
+  if (status === undefined || staysPaused(tx, service, tx.atMs)) return service;
   return { ...service, updateStatus: promoted(status, "by a stack deploy") };
 }
 

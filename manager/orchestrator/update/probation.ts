@@ -2,10 +2,10 @@
 // the serving tasks alone, so that a version that crashes early cannot take the service down.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { STANDBYS } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
-import { currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { currentPlan, isPaused } from "../../../proto/model/service/update-plan.ts";
+import { endOf, isOnProbation } from "../../../proto/model/service/update-waits.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { earlier } from "../../pass.ts";
@@ -14,7 +14,6 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
 import { blockedSlots } from "./blocked-slots.ts";
 import { isCreatedByUpdate, progressAt, slotLabel } from "./failure.ts";
-import { endOf } from "./timing.ts";
 
 export interface Probation {
   /** How many more serving tasks may get a successor. */
@@ -36,17 +35,9 @@ export function probationOf(
 ): Probation {
   const { monitorMs, parallelism, progressDeadlineMs } = currentPlan(service);
   const { updateStatus: status } = service;
-  if (!(isUpdateInProgress(status) || isPaused(status))) return PASSED;
-  if (monitorMs === 0 || parallelism === Infinity) return PASSED;
+  if (status === undefined || !isOnProbation(tx, service, now)) return PASSED;
   const until = (task: NormalizedTask): UnixMs | null =>
     isServing(task) ? endOf(task.runningAtMs, monitorMs, now) : endOf(progressAt(task), progressDeadlineMs, now);
-  // A node that has yet to report to a new leader may have a crash to report.
-  const isProof = (task: NormalizedTask): boolean =>
-    task.specVersion === service.specVersion &&
-    isServing(task) &&
-    until(task) === null &&
-    tx.nodes.get(task.nodeId)?.status.state === NodeStatus_State.READY;
-  if (tx.tasks.byService(service.id).some(isProof)) return PASSED;
   const { fresh = [], old = [] } = Object.groupBy(
     unblockedSlots().filter(({ current }) => !isOnDownNode(tx, current)),
     ({ current }) => (isOutdated(tx, current, service) ? "old" : "fresh"),

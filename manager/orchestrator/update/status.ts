@@ -8,7 +8,13 @@ import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
-import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import {
+  AFTER_CANARY,
+  EXCEPT_FOR,
+  isRollback,
+  isUpdateInProgress,
+  probationSummary,
+} from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
@@ -110,13 +116,15 @@ export function withUpdateCompleted(
   };
 }
 
-/** Adds a new task's problem to the status message. A rollback keeps the message that gives its cause. */
+/** Adds the reason for a wait to the status message. Otherwise a rollback has the message that gives its cause. */
 export function withUpdateProgress(service: NormalizedService, trouble: string): NormalizedService {
   const { updateStatus: status } = service;
-  if (!isUpdateInProgress(status) || isRollback(status)) return service;
+  const back = isRollback(status);
+  if (!isUpdateInProgress(status) || (back && trouble === "" && probationSummary(status) === "")) return service;
+  const title = back ? "rollback in progress" : "update in progress";
   const canary = pendingCanary(status);
-  const usual = canary === undefined ? "update in progress" : canaryProgressText(canary);
-  const message = trouble === "" ? usual : `update in progress: ${trouble}`;
+  const usual = back ? status.reason || title : canary === undefined ? title : canaryProgressText(canary);
+  const message = trouble === "" ? usual : `${title}: ${trouble}`;
   return message === status.message ? service : withStatus(service, { ...status, message });
 }
 

@@ -5,14 +5,12 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { UpdatePlan } from "../../../proto/model/service/update-plan.ts";
+import { endOf } from "../../../proto/model/service/update-waits.ts";
 import { earlier } from "../../pass.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isExcluded } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isTerminatedOrLost } from "../slots.ts";
 import { type Failure, isCreatedByUpdate, progressAt } from "./failure.ts";
-
-/** A wait that is this much longer than configured means that the clock was set back, and counts as ended. */
-const CLOCK_SLACK_MS = 60_000;
 
 /**
  * Global tasks on newly excluded nodes have no successor. Each counts towards parallelism until it has stopped and the
@@ -30,12 +28,6 @@ export function leavingUntil(
     const until = isStopping ? null : endOf(task.endedAtMs, delayMs, now);
     return (isStopping || until !== null) && isExcluded(tx, task, service) ? [until] : [];
   });
-}
-
-/** Returns the end of a wait, or null if it has ended. */
-export function endOf(from: UnixMs, waitMs: number, now: UnixMs): UnixMs | null {
-  const leftMs = from + waitMs - now;
-  return leftMs > 0 && leftMs <= waitMs + CLOCK_SLACK_MS ? now + leftMs : null;
 }
 
 export interface Stage {

@@ -8,7 +8,7 @@ import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
-import { type UpdatePlan, currentPlan, probationText } from "../../../proto/model/service/update-plan.ts";
+import { type UpdatePlan, currentPlan, isRollback, probationText } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { earlier } from "../../pass.ts";
@@ -47,7 +47,7 @@ export interface UpdateView {
   readonly isSettled: boolean;
   /** When this view changes by the passage of time alone, or null if never. */
   readonly wake: UnixMs | null;
-  /** Why a new task is not running yet or the update is waiting, or empty. */
+  /** Why the update is waiting or, except in a rollback, why a new task is not running yet. Otherwise empty. */
   readonly trouble: string;
 }
 
@@ -109,7 +109,7 @@ export function updateViewOf(
     if (blocked.has(slot)) continue;
     if (stage.isBusy) busy += 1;
     if (stage.isWatched) isSettled = false;
-    if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
+    if (stage.isBusy && trouble === "" && !isRollback(service.updateStatus)) trouble = troubleOf(slot.current);
   }
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
@@ -120,7 +120,8 @@ export function updateViewOf(
     .map(({ slot }) => slot);
   const spared = new Set(view.outdated.filter(hasServingTask).slice(probation.room));
   const replaceable = view.outdated.filter((slot) => !spared.has(slot));
-  if (spared.size > 0 && probation.room === 0 && busy === 0 && canary === 0) trouble = probationText(plan);
+  const wantsMore = canary === 0 || (view.fresh.length < canary && pendingCanary(service.updateStatus) === undefined);
+  if (spared.size > 0 && probation.room === 0 && busy === 0 && wantsMore) trouble = probationText(plan);
   return { ...view, replaceable, plan, slots, busy, isSettled, trouble, wake: earlier(waits) };
 }
 

@@ -33,7 +33,7 @@ const STATES: readonly RegExp[] = [
   /^((update|rollback) (in progress|paused by hand|completed)|manually requested rollback)$/,
   new RegExp(`^((update|rollback) completed ${EXCEPT_FOR} |update paused ${AFTER_CANARY} |${CANCELLED_BY}).*$`),
   new RegExp(`^(${CANARY_IN_PROGRESS}|update (paused|rolled back) ${BECAUSE_CANARY}) (?!.*cannot be rolled back).*$`),
-  new RegExp(`^update in progress: ${ON_PROBATION} [\\w.]+$`),
+  new RegExp(`^(update|rollback) in progress: ${ON_PROBATION} [\\w.]+$`),
   new RegExp(`^[^:]*${IS_REMOVING}$`),
   /^(\d+\/\d+ (running|completed)|scheduled|not run again)$/,
 ];

@@ -96,7 +96,7 @@ async function watchUntilStable(
       if (view === undefined) continue;
       const { outcome } = view;
       const { rolledBack } = state;
-      const notes = rolledBack === undefined ? state.notes() : [`rollback: ${rolledBack}`];
+      const notes = state.notes();
       if (state.isCanarySuperseded) return "another update replaced the canary before it was judged";
       if (outcome.kind === "failed") {
         screen?.show(linesOf(view, notes));
@@ -184,12 +184,13 @@ class ServiceTracker {
     return this.#isCanaryPending && status?.trafficCanary === undefined && !isRollback(status);
   }
 
-  /** Describes a traffic canary that was in progress during the wait, and what the update is waiting for. */
+  /** Describes a rollback or traffic canary during the wait, and what the update is waiting for. */
   notes(): readonly string[] {
     const status = this.#service?.updateStatus;
     const isCurrent = status !== undefined && status.startedAtMs === this.#canaryStartedAtMs;
     const canary = isCurrent && !isPaused(status) ? canarySummary(status) : "";
-    return [canary, probationSummary(status)].filter((note) => note !== "");
+    const cause = this.#rolledBack === undefined ? canary : `rollback: ${this.#rolledBack}`;
+    return [cause, probationSummary(status)].filter((note) => note !== "");
   }
 
   take({ message, isSnapshot }: WatchUpdate): void {

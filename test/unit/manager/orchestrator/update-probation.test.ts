@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withSpec } from "../../../../manager/control/services/update-service.ts";
+import { withEarlierSpec, withSpec } from "../../../../manager/control/services/update-service.ts";
 import { reasonOf } from "../../../../manager/control/why/why.ts";
 import { progressText } from "../../../../manager/users/view/text.ts";
-import { NodeStatus_State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
+import { NodeStatus_State, UpdateStatus, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import {
   NodeSpec_Availability,
   ServiceSpec,
@@ -146,5 +146,46 @@ test("a slot that was blocked, or whose node is drained, waits too", () => {
     drained.setAvailability(drained.running("s1")[1]?.nodeId ?? "", NodeSpec_Availability.DRAIN);
     play(drained, 8);
     assert.deepEqual(outcome(drained), [PAUSED, 1]);
+  }
+});
+
+test("repeating a failed update resumes it only once its tasks have stopped crashing", () => {
+  const fake = web(2);
+  for (let attempt = 0; attempt < 3; attempt += 1) {
+    release(fake, "crash", 4);
+    assert.deepEqual(outcome(fake), [PAUSED, 1]);
+  }
+  fake.fate = () => undefined;
+  play(fake, 30);
+  release(fake, "crash", 6);
+  assert.deepEqual(outcome(fake), [COMPLETED, 0]);
+});
+
+test("scaling down removes the unproven tasks first", () => {
+  const fake = web(4);
+  release(fake, "crash", 1);
+  fake.updateService("s1", (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 2 } } }));
+  play(fake, 8);
+  assert.deepEqual(outcome(fake), [PAUSED, 1]);
+});
+
+test("a rollback and a large canary say why they wait", () => {
+  const fake = web(4);
+  const { spec } = fake.service("s1");
+  const reason = (): string => progressText(reasonOf(fake.service("s1")));
+  release(fake, "new", 10);
+  fake.commit((tx) => tx.services.update(withEarlierSpec(tx, fake.service("s1"), spec)));
+  play(fake, 1);
+  assert.match(reason(), /^rollback in progress: the remaining tasks .* 5s$/);
+  play(fake, 5);
+  assert.deepEqual([reason(), oldTasks(fake)], ["", 4]);
+  release(fake, "newer");
+  for (const [canary, expected] of [
+    [3, /^update in progress: the remaining tasks/],
+    [2, /^$/],
+  ] as const) {
+    fake.commit((tx) => tx.services.update({ ...fake.service("s1"), updateStatus: UpdateStatus.create({ canary }) }));
+    play(fake, 1);
+    assert.match(reason(), expected);
   }
 });
