@@ -1,10 +1,17 @@
 // Describes a service that would write to another one's data, and recognizes one that is probably the other, renamed.
 
+import { equalValues } from "../../../proto/base/equal.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
+
+interface Change {
+  readonly before?: NormalizedServiceSpec;
+  readonly spec: NormalizedServiceSpec;
+}
 
 /** Unrelated programs often mount a host directory at the same path, so a bind mount needs the same image. */
 export function looksRenamed({ ours, theirs }: Overlap): boolean {
@@ -20,11 +27,32 @@ export function secondWriterText({ ours, theirs }: Overlap): string {
   return `service ${theirs.spec.name} also writes to ${dataTitle(ours)}, and two writers can corrupt the data`;
 }
 
-/** Docker's CLI creates a stack's services one by one, so a rename cannot be told from sharing, and is not rejected. */
-export function renameWarnings(
-  view: ReadTx,
-  { before, spec }: { readonly before?: NormalizedServiceSpec; readonly spec: NormalizedServiceSpec },
-): readonly string[] {
+/**
+ * Docker's CLI creates a stack's services one by one and hides the warnings. Without the file, only a second service
+ * that runs the same program with the same settings can be told from deliberate sharing. Throws FailedPrecondition.
+ */
+export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void {
+  const twin = overlapsInStack(view, { spec }).find(({ ours, theirs }) => equalValues(roleOf(ours), roleOf(theirs)));
+  if (twin !== undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${secondWriterText(twin)}: if ${spec.name} replaces it, deploy with --prune or remove it first; to run both, deploy them together with "tsswarm stack deploy"`,
+    );
+}
+
+function roleOf(write: Write): unknown {
+  const { endpoint, task } = write.spec;
+  const { args, command, configs, env, hostname, mounts, secrets } = task.container;
+  const lists = [configs, env, mounts, secrets].map((list) => list.map((each) => JSON.stringify(each)).sort());
+  return [repositoryOf(write), command, args, hostname, lists, endpoint.ports, task.placement.constraints];
+}
+
+export function renameWarnings(view: ReadTx, change: Change): readonly string[] {
+  const overlap = overlapsInStack(view, change).find(looksRenamed);
+  return overlap === undefined ? [] : [`${secondWriterText(overlap)}: remove it if ${change.spec.name} replaces it`];
+}
+
+function overlapsInStack(view: ReadTx, { before, spec }: Change): readonly Overlap[] {
   const stack = spec.labels[STACK_LABEL];
   const ours = stack === undefined ? [] : without(writesOf(spec), writesOf(before));
   if (ours.length === 0) return [];
@@ -32,6 +60,5 @@ export function renameWarnings(
     .all()
     .filter((other) => !other.pendingDelete && other.spec.name !== spec.name)
     .flatMap((other) => (other.spec.labels[STACK_LABEL] === stack ? writesOf(other.spec) : []));
-  const overlap = overlapsOf(view, { ours, theirs }).find(looksRenamed);
-  return overlap === undefined ? [] : [`${secondWriterText(overlap)}: remove it if ${spec.name} replaces it`];
+  return overlapsOf(view, { ours, theirs });
 }

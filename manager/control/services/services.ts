@@ -48,7 +48,7 @@ import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./i
 import { effectiveSpec } from "./effective.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
-import { renameWarnings } from "./second-writer.ts";
+import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { autoscaleWarnings, checkedScaling } from "./autoscale.ts";
@@ -89,6 +89,7 @@ export async function createService(
       );
     checkConflicts(tx, id, spec);
     checkHostSysctls(tx, spec);
+    checkNotRenamed(tx, spec);
     const author = authorOf(tx, context, deps.leaderId);
     const service = normalizeService(Service.create({ id, spec, specVersion: 1 }));
     tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));

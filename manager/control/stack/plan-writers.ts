@@ -28,7 +28,7 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
       `${secondWriterText(renamed)}: it is not in the file, so deploy with --prune or run "tsswarm service rm ${renamed.theirs.spec.name}" first; to run both, deploy them together${isVolume(renamed.ours) ? ` or ${declare}` : ""}`,
     );
   const other = overlapsOf(draft.real, { ours: writesOf(change.spec), theirs }).find(
-    (overlap) => isVolume(overlap.ours) || looksRenamed(overlap),
+    (overlap) => isVolume(overlap.ours) || belongsTo(overlap.theirs.spec, draft.stack) || looksRenamed(overlap),
   );
   if (other !== undefined)
     draft.warnings.push(

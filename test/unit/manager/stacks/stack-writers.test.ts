@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { secondWriter } from "../../../sim/updates/writer-checks.ts";
@@ -131,8 +132,47 @@ test("a stack's service that is created or updated on its own gets a warning", a
     { id, version: meta.version, spec: service("web", DATA).spec },
     LOCAL,
   );
-  const created = await cluster.control.createService(service("database", DATA), LOCAL);
+  const created = await cluster.control.createService(service("backup", DATA, { image: "backup:1" }), LOCAL);
   for (const { warnings } of [updated, created]) assert.match(warnings.join(), /service db also writes to volume data/);
+});
+
+test("a stack's service that is created again under another name is rejected until the first is removed", async () => {
+  const cluster = await deployed(service("db", DATA));
+  const renamed = service("database", DATA, { image: "good:2" });
+  await assert.rejects(
+    cluster.control.createService(renamed, LOCAL),
+    refusal("FailedPrecondition", /^service db also writes to volume data.* --prune/),
+  );
+  await cluster.control.removeService({ ref: "db" }, LOCAL);
+  await cluster.control.createService(renamed, LOCAL);
+  const spec = normalizeServiceSpec(service("cron", DATA).spec);
+  const task = { ...spec.task, container: { ...spec.task.container, args: ["cron"] } };
+  await cluster.control.createService({ spec: { ...spec, task } }, LOCAL);
+});
+
+test("a service that has left the file and writes to a bind mount gets a warning, whatever its image", async () => {
+  const bind = { ...DATA, type: Mount_Type.BIND, source: "/srv" };
+  const cluster = await deployed(service("db", bind));
+  const { warnings } = await cluster.send(stack(service("database", bind, { image: "fork:1" })));
+  assert.match(warnings.join(), /service db also writes to bind mount \/srv/);
+});
+
+test("deploying a release whose update has paused after a crash leaves the spared task running", async () => {
+  const web = (image: string): StackService => {
+    const spec = normalizeServiceSpec(service("web", undefined, { image, replicas: 2 }).spec);
+    return StackService.create({ spec: { ...spec, update: {} } });
+  };
+  const cluster = await deployed(web("good:1"));
+  const { id, meta } = cluster.service("web");
+  const { fake } = cluster;
+  const spared = fake.running(id)[1]?.id;
+  await cluster.control.updateService({ id, version: meta.version, spec: web("crash:1").spec }, LOCAL);
+  for (let left = 8; left > 0; left -= 1) {
+    while (fake.step() || fake.run());
+    fake.nowMs += 1_000;
+  }
+  assert.equal((await cluster.deploy(stack(web("crash:1")))).state, ROLLED_BACK);
+  assert.ok(fake.running(id).some((task) => task.id === spared));
 });
 
 test("the default timeout includes the monitoring periods that a handover and a rolling update wait for", async () => {
