@@ -2,9 +2,11 @@
 // dependencies. Created objects are removed once nothing uses them.
 
 import { isJob } from "../../proto/model/service/mode.ts";
-import { normalizeServiceSpec } from "../../proto/model/objects.ts";
+import { type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/service/stack.ts";
-import { wantsToRun } from "../../proto/model/task/state.ts";
+import { isPaused } from "../../proto/model/service/update-plan.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { slotsOf } from "../orchestrator/slots.ts";
 import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
@@ -105,11 +107,26 @@ function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
   const { ready, wanted, failure, trouble } = standing;
   const count = countText(standing, service);
   tx.looked(wanted);
-  // A task failed during the rollback but its replacement is running, so the old spec is not at fault.
-  if (ready === standing.fresh) resume(turn, service);
+  // A task failed during the rollback but its replacement is running, or a late standby is now prepared, so the
+  // old spec is not at fault.
+  if (ready + lateStandbys(turn, service) === standing.fresh) resume(turn, service);
   if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
   if (awaitsPromotion(service)) return { state: StepState.FAILED, message: service.updateStatus?.message ?? "" };
   if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
   const why = (failure ?? trouble)?.reason ?? "timed out";
   return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };
+}
+
+/** Counts the prepared standbys of an update that a failure has paused. They start only if it is resumed. */
+function lateStandbys({ tx }: Turn, service: NormalizedService): number {
+  const { id, specVersion, updateStatus: status } = service;
+  if (!isPaused(status) || status.failedSlots.length === 0) return 0;
+  return slotsOf(tx, id).filter(
+    ({ current, outgoing }) =>
+      outgoing !== undefined &&
+      current.specVersion === specVersion &&
+      current.quickFailures === 0 &&
+      current.desiredState === TaskState.READY &&
+      current.status.state === TaskState.READY,
+  ).length;
 }
