@@ -23,6 +23,7 @@ import { preCommandOf } from "./pre-command.ts";
 import { failed, isRunning, purposeOf, runsAdminCommand, schedulesOfRun, started, succeeded } from "./runs.ts";
 import { withNewSuffix } from "./series.ts";
 import { sourceOf } from "./source.ts";
+import { postponedUntilMs } from "./starting-task.ts";
 import { syncStates } from "./states.ts";
 
 const JOBS_MAX = 8;
@@ -175,8 +176,10 @@ function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null
   const isEarly = state.volume === "" && now < attemptAtMs + STATE_WAIT_MS;
   if (isEarly && tx.backupStates.all().some((other) => other.volume !== "" && isRunning(other)))
     return attemptAtMs + STATE_WAIT_MS;
-  tx.backupStates.update(started(state, now));
-  return now;
+  const running = started(state, now);
+  const laterMs = postponedUntilMs(tx, running, now);
+  if (laterMs === undefined) tx.backupStates.update(running);
+  return laterMs ?? now;
 }
 
 /** Whether a move or a restore took the volume from under the job. The backup is then repeated, and has not failed. */
