@@ -36,8 +36,8 @@ export async function execute(job: Job, signal: AbortSignal): Promise<Result> {
   const startMs = performance.now();
   const child = (lane === "background" ? spawnAtLowestPriority : spawn)(program, args, {
     cwd: ROOT,
-    // No test may reach the developer's current context.
-    env: { ...process.env, TSSWARM_CONTEXT: "default", ...job.env },
+    // No test may reach the developer's current context. With NODE_TEST_CONTEXT, Node would skip the files.
+    env: { ...process.env, NODE_TEST_CONTEXT: undefined, TSSWARM_CONTEXT: "default", ...job.env },
     stdio: lane === "alone" ? "inherit" : "pipe",
     signal,
   });

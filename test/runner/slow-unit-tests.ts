@@ -16,6 +16,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "membership/roles.test.ts": "simulates long leader changes",
   "autolock/rewrap.test.ts": "simulates a crash at every disk call",
   "runner/changed.test.ts": "reads every test several times",
+  "runner/tally.test.ts": "starts the test runner many times",
   "history/files.test.ts": "crashes and fills the disk under the history",
   "backup/backup-encryption.test.ts": "derives keys with scrypt, which is slow by design",
   "backup/from-repository.test.ts": "derives keys with scrypt",

@@ -1,8 +1,9 @@
-// A reporter for Node's test runner that writes the test counts at the end of a run. The runner itself accepts a file without
-// tests, and a run that process.exit(0) cut short. The tally lists such files, and such a run leaves no tally.
+// A reporter for Node's test runner that writes the test counts at the end of a job. It also finds failures that the
+// runner accepts, which tally.test.ts lists. A job that process.exit(0) cut short leaves no tally.
 
 import { resolve } from "node:path";
 import type { TestEvent } from "node:test/reporters";
+import { pathToFileURL } from "node:url";
 
 export interface Tally {
   readonly passed: number;
@@ -17,18 +18,37 @@ export interface Tally {
 async function* tally(events: AsyncIterable<TestEvent>): AsyncGenerator<string, void> {
   const empty: string[] = [];
   const skipReasons: string[] = [];
+  const isShared = process.execArgv.includes("--test-isolation=none");
+  let hasFailure = false;
+  let hasFileFinished = false;
   for await (const { type, data } of events) {
+    // In a shared process, the counts omit a top-level `after` hook.
+    hasFailure ||= type === "test:fail";
+    hasFileFinished ||= type === "test:summary" && data.file !== undefined;
     if (type === "test:pass") {
       // The runner reports a file without tests as a passed test named after the file.
       if (data.file !== undefined && resolve(data.name) === data.file) empty.push(data.file);
       if (data.skip) skipReasons.push(data.skip === true ? data.name : data.skip);
     }
     if (type !== "test:summary" || data.file !== undefined) continue;
+    if (!isShared && !hasFileFinished && !hasFailure && empty.length === 0) continue;
     const { tests, passed, skipped, todo } = data.counts;
-    const failed = tests - passed - skipped - todo;
+    const failed = Math.max(
+      tests - passed - skipped - todo,
+      Number(hasFailure),
+      isShared ? await countLoadErrors() : 0,
+    );
     const all: Tally = { passed: passed - empty.length, failed, skipped: skipped + todo, skipReasons, empty };
     yield `${JSON.stringify(all)}\n`;
   }
+}
+
+/** The runner drops the error of a file that throws after declaring a test. A second import throws it again. */
+async function countLoadErrors(): Promise<number> {
+  const imports = await Promise.allSettled(process.argv.slice(1).map((file) => import(pathToFileURL(file).href)));
+  const rejected = imports.filter((each) => each.status === "rejected");
+  for (const { reason } of rejected) console.error("a test file failed to load:", reason);
+  return rejected.length;
 }
 
 export { tally as default };

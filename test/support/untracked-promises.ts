@@ -19,4 +19,9 @@ for (const hook of hooks) Object.assign(hook, { [kNoPromiseHook]: true }).enable
 
 // The runner reports such errors only at the end, and without their stacks.
 if (hooks.length > 0)
-  for (const event of ["uncaughtException", "unhandledRejection"]) process.on(event, (error) => console.error(error));
+  for (const event of ["uncaughtException", "unhandledRejection"])
+    process.on(event, (error) => {
+      console.error(error);
+      // These listeners outlive the runner's, and must not swallow a later error.
+      process.exitCode = 1;
+    });
