@@ -72,6 +72,8 @@ async function failover({ task }: Situation): Promise<void> {
   await machines.run(["volume", "failover", VOLUME, "--force"]);
   assert.equal((await database.task()).node, replica);
   await machines.start(task.node);
+  // Until the old copy is retired, no move to its node can start.
+  assert.equal(await database.nextReplica(), task.node);
 }
 
 const operations = {
