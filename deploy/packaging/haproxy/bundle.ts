@@ -30,18 +30,24 @@ const LOADED_AT_RUN_TIME = ["libgcc_s.so.1"];
 /** Returns the directory of the bundle, which is cached. */
 export function haproxyBundle(architecture: string): string {
   const out = join(ROOT, "node_modules/.cache/tsswarm", `haproxy-${architecture}`);
-  const builtAtMs = statSync(join(out, SBOM_FILE_NAME), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  if (builtAtMs > Math.max(Date.now() - AGE_MS_MAX, statSync(WRAPPER).mtimeMs)) return out;
+  if (isFresh(out)) return out;
   mkdirSync(dirname(out), { recursive: true });
   const dir = mkdtempSync(`${out}.`);
   try {
     writeBundle(join(dir, "bundle"), unpackWithLibraries({ name: "haproxy", architecture, dir }));
+    // Another process may have built it meanwhile, and be using it.
+    if (isFresh(out)) return out;
     rmSync(out, { recursive: true, force: true });
     renameSync(join(dir, "bundle"), out);
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
   return out;
+}
+
+function isFresh(bundle: string): boolean {
+  const builtAtMs = statSync(join(bundle, SBOM_FILE_NAME), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  return builtAtMs > Math.max(Date.now() - AGE_MS_MAX, statSync(WRAPPER).mtimeMs);
 }
 
 /** wrapper.sh describes the layout. */

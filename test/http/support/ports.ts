@@ -7,12 +7,14 @@ import { type Server, createServer } from "node:net";
 const PORT_MAX = 29_999;
 let next = 20_000;
 
-/** Listens on a port that this process has not handed out before. */
+/** Listens on a port that no running test has been given. */
 export async function occupyPort(): Promise<{ readonly server: Server; readonly port: number }> {
   while (next <= PORT_MAX) {
     const port = next++;
-    const server = createServer().listen(port, "127.0.0.1").unref();
     try {
+      // The abstract socket reserves the number until this process exits, even while nothing listens on the port.
+      await once(createServer().listen(`\0tsswarm-test-port-${port}`).unref(), "listening");
+      const server = createServer().listen(port, "127.0.0.1").unref();
       await once(server, "listening");
       return { server, port };
     } catch (error) {

@@ -1,9 +1,8 @@
 // A real SFTP server with keys of its own.
 
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, readFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { freePort } from "../../http/support/ports.ts";
 import { startSshd } from "../../support/sshd.ts";
 
 export interface SftpServer {
@@ -36,10 +35,7 @@ export async function serveSftp({
   readonly namespace?: string;
 }): Promise<SftpServer> {
   mkdirSync(dir, { mode: 0o700 });
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const address = `${host}:${(probe.address() as AddressInfo).port}`;
-  await once(probe.close(), "close");
+  const address = `${host}:${await freePort()}`;
   createKey(`${dir}/user`);
   const keys = { hostKey: createKey(`${dir}/host`), ecdsaHostKey: createKey(`${dir}/ecdsa`, { type: "ecdsa" }) };
   const options = [

@@ -3,7 +3,6 @@
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -30,22 +29,14 @@ import {
   serverCredentials,
 } from "../../../../proto/rpc/tls.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { freePort } from "../../../http/support/ports.ts";
 import { webSpec } from "../../../support/cluster-state.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
 import { LOCAL, never } from "../../../support/manager-group.ts";
 
 /** Returns an unused host:port on loopback. */
-function freeAddr(): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const probe = createServer();
-    probe.once("error", reject);
-    probe.listen(0, "127.0.0.1", () => {
-      const at = probe.address();
-      probe.close(() => {
-        resolve(typeof at === "object" && at !== null ? `127.0.0.1:${at.port}` : "");
-      });
-    });
-  });
+async function freeAddr(): Promise<string> {
+  return `127.0.0.1:${await freePort()}`;
 }
 
 async function listen(addr: string, identity: TlsIdentity): Promise<RpcServer> {
