@@ -49,6 +49,7 @@ function simulation(name: string, flags: string): ToolPart {
 export const PARTS: readonly Part[] = [
   {
     name: "unit",
+    setup: "unit",
     patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance,runner}/**/*.test.ts"],
     // The halves take about equally long and load mostly different modules.
     groupOf: (file) => (/^test\/(unit\/manager|raft)\//.test(file) ? "manager" : "other"),

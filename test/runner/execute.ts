@@ -14,6 +14,8 @@ const COMPILE_CACHE = new URL("./compile-cache.ts", import.meta.url).href;
 const NO_TESTS: Tally = { passed: 0, failed: 0, skipped: 0, skipReasons: [], empty: [] };
 /** Jobs must neither see nor pin each other's mounts, which include the names of network namespaces. */
 const OWN_MOUNTS = ["unshare", "--mount", "sh", "-c", 'mount --mkdir -t tmpfs netns /run/netns && exec "$@"', "sh"];
+/** Ends a job that hangs outside a test. A background job may wait for all others. */
+const MINUTES_MAX = { parallel: 60, alone: 120, background: 300 };
 const TICKS_PER_SECOND = 100;
 
 export interface Result extends Tally, Pick<Job, "name" | "suite"> {
@@ -33,18 +35,20 @@ export async function execute(job: Job, signal: AbortSignal): Promise<Result> {
     ...words,
   ];
   console.log(`started ${name}`);
+  const overdue = AbortSignal.timeout(MINUTES_MAX[lane] * 60_000);
   const startMs = performance.now();
   const child = (lane === "background" ? spawnAtLowestPriority : spawn)(program, args, {
     cwd: ROOT,
     // No test may reach the developer's current context. With NODE_TEST_CONTEXT, Node would skip the files.
     env: { ...process.env, NODE_TEST_CONTEXT: undefined, TSSWARM_CONTEXT: "default", ...job.env },
     stdio: lane === "alone" ? "inherit" : "pipe",
-    signal,
+    signal: AbortSignal.any([signal, overdue]),
   });
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => output.push(chunk));
   child.on("error", (error) => output.push(Buffer.from(`${error.message}\n`)));
   const succeeded = (await new Promise((resolve) => child.on("close", resolve))) === 0;
+  if (overdue.aborted) console.log(`${name} did not end within ${MINUTES_MAX[lane]} minutes`);
   const [seconds, cpuSeconds] = [(performance.now() - startMs) / 1000, takeCpuSeconds()];
   const heading = `== ${name} (${seconds.toFixed(0)} s, ${cpuSeconds.toFixed(0)} s of CPU)`;
   console.log(`\n${heading}\n${Buffer.concat(output).toString()}`);
