@@ -16,6 +16,7 @@ const NO_TESTS: Tally = { passed: 0, failed: 0, skipped: 0, skipReasons: [], emp
 const OWN_MOUNTS = ["unshare", "--mount", "sh", "-c", 'mount --mkdir -t tmpfs netns /run/netns && exec "$@"', "sh"];
 /** Ends a job that hangs outside a test. A background job may wait for all others. */
 const MINUTES_MAX = { parallel: 60, alone: 120, background: 300 };
+const STOP_MS_MAX = 60_000;
 const TICKS_PER_SECOND = 100;
 
 export interface Result extends Tally, Pick<Job, "name" | "suite"> {
@@ -46,7 +47,11 @@ export async function execute(job: Job, signal: AbortSignal): Promise<Result> {
   });
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => output.push(chunk));
-  child.on("error", (error) => output.push(Buffer.from(`${error.message}\n`)));
+  child.on("error", (error) => {
+    output.push(Buffer.from(`${error.message}\n`));
+    // A test in an endless loop never handles SIGTERM.
+    setTimeout(() => child.kill("SIGKILL"), STOP_MS_MAX).unref();
+  });
   const succeeded = (await new Promise((resolve) => child.on("close", resolve))) === 0;
   if (overdue.aborted) console.log(`${name} did not end within ${MINUTES_MAX[lane]} minutes`);
   const [seconds, cpuSeconds] = [(performance.now() - startMs) / 1000, takeCpuSeconds()];
