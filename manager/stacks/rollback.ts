@@ -4,9 +4,10 @@
 import { isJob } from "../../proto/model/service/mode.ts";
 import { type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/service/stack.ts";
-import { isPaused } from "../../proto/model/service/update-plan.ts";
+import { isPaused, isRollback } from "../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { slotsOf } from "../orchestrator/slots.ts";
+import { makesSameTasks } from "../control/services/update-service.ts";
 import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
@@ -107,11 +108,15 @@ function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
   const { ready, wanted, failure, trouble } = standing;
   const count = countText(standing, service);
   tx.looked(wanted);
+  const { updateStatus: status } = service;
+  // Only the user can continue their own update.
+  if (isPaused(status) && !isRollback(status) && !makesSameTasks(normalizeServiceSpec(step.specBefore), service.spec))
+    return { state: StepState.FAILED, message: `it was updated during the rollback: ${status.message}` };
   // A task failed during the rollback but its replacement is running, or a late standby is now prepared, so the
   // old spec is not at fault.
   if (ready + lateStandbys(turn, service) === standing.fresh) resume(turn, service);
   if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
-  if (awaitsPromotion(service)) return { state: StepState.FAILED, message: service.updateStatus?.message ?? "" };
+  if (awaitsPromotion(service)) return { state: StepState.FAILED, message: status?.message ?? "" };
   if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
   const why = (failure ?? trouble)?.reason ?? "timed out";
   return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };

@@ -251,7 +251,7 @@ function statusWithoutRestart(
   return equalValues(before[rules], spec[rules]) ? status : resumed(status);
 }
 
-function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
+export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
   return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports) && sameRouteTargets(a, b);
 }
 

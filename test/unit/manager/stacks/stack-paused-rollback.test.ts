@@ -56,3 +56,17 @@ test("a rollback that paused for lack of a node continues once its standby is pr
   cluster.finish();
   assert.deepEqual(images(), ["web:1", "web:1"]);
 });
+
+test("a rollback ends once a user's own update has paused, and does not claim to have restored the service", async () => {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const step = () => fake.view.deploymentSteps.byDeployment(cluster.deployment.id)[0];
+  await cluster.deploy(stackOf("web:1"));
+  await cluster.send(stackOf("sick:2"));
+  cluster.until(() => step()?.state === DeploymentStep_State.UNDOING);
+  fake.updateService(cluster.service("shop_web").id, (spec) => withImage(spec, "sick:3"));
+  const { deadlineAtMs } = cluster.finish();
+  assert.ok(fake.nowMs < deadlineAtMs);
+  assert.equal(step()?.state, DeploymentStep_State.FAILED);
+  assert.match(step()?.message ?? "", /^it was updated during the rollback: update paused/);
+});
