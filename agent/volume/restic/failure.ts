@@ -74,7 +74,7 @@ const RULES: readonly Rule[] = [
     quotes: true,
   },
   {
-    pattern: /"ssh": executable file not found/,
+    pattern: /\bssh: (?:command )?not found/,
     code: "FailedPrecondition",
     text: "ssh is not installed on this node; run 'apt install openssh-client'",
   },

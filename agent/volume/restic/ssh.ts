@@ -5,7 +5,9 @@ import type { SftpSettings } from "../../../proto/model/volume/sftp.ts";
 
 /** What restic and ssh call the server. */
 export const SSH_HOST = "destination";
-export const SSH_OPTION: string = `--option=sftp.command=ssh -F /scratch/ssh_config -s ${SSH_HOST} sftp`;
+export const SSH_OPTION = "--option=sftp.command=sh /scratch/connect";
+/** restic stops reading the program's errors when it exits, and on a busy host would lose the reason for a failure. */
+const CONNECT = `ssh -F /scratch/ssh_config -s ${SSH_HOST} sftp || { status=$?; sleep 1; exit $status; }\n`;
 
 /** The files to write in /scratch, by name. */
 export function sshFiles({ host, hostKeys, port, privateKey, user }: SftpSettings): Readonly<Record<string, string>> {
@@ -30,6 +32,7 @@ export function sshFiles({ host, hostKeys, port, privateKey, user }: SftpSetting
     LogLevel: "ERROR",
   };
   return {
+    connect: CONNECT,
     ssh_config: Object.entries(config)
       .map(([name, value]) => `${name} ${value}\n`)
       .join(""),
