@@ -89,7 +89,7 @@ const RULES: readonly Rule[] = [
     text: "the server rejected the SSH key; check the user, and add the public key to its authorized_keys",
   },
   {
-    pattern: /ssh: (?:connect to host|Could not resolve|subsystem request failed)|banner exchange|kex_exchange/,
+    pattern: /ssh: (?:connect to host|Could not resolve)|subsystem request failed|banner exchange|kex_exchange/,
     code: "Unavailable",
     text: "the SFTP server cannot be reached; check the host, the port and the network",
     quotes: true,

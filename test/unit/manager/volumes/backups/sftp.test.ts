@@ -98,6 +98,6 @@ test("an older daemon, leader or node is named, and so is a missing ssh", async 
     checkLeaderSupports({ name: "updateBackupDestination", request: { repository } }, leader);
   assert.throws(() => forward(stored(cluster)), /an SFTP destination needs every manager/);
   forward(BackupRepository.create({ url: "/backups" }));
-  const stderr = 'Fatal: unable to open repository: cmd.Start: exec: "ssh": executable file not found in $PATH';
+  const stderr = "subprocess sh: /scratch/connect: 1: ssh: not found\nFatal: unable to open repository";
   assert.match(resticFailure(stored(cluster), { code: 1, stderr }).message, /apt install openssh-client/);
 });
