@@ -46,8 +46,14 @@ export const LOCAL: CallContext = { caller: { kind: "local" }, signal: never };
 
 const SNAPSHOT_EVERY = 200;
 
+interface GroupOptions {
+  readonly seed: number;
+  readonly logger?: Logger;
+  readonly startMs?: number;
+}
+
 export class ManagerGroup {
-  readonly clock: ManualClock = new ManualClock(Date.parse("2026-01-01"));
+  readonly clock: ManualClock;
   readonly machines: Machine[] = [];
   clusterId = "";
   made: BootstrapResult | undefined;
@@ -60,14 +66,15 @@ export class ManagerGroup {
   readonly #seed: number;
   #starts = 0;
 
-  constructor(options: { readonly seed: number; readonly logger?: Logger }) {
+  constructor(options: GroupOptions) {
+    this.clock = new ManualClock(options.startMs ?? Date.parse("2026-01-01"));
     this.#seed = options.seed;
     this.#logger = options.logger ?? silentLogger;
     this.#raft = new MemoryNetwork({ clock: this.clock, logger: this.#logger, delayMs: 1 });
   }
 
   /** Creates a cluster of `count` managers, with m1 as the leader. */
-  static async of(count: number, options: { readonly seed: number; readonly logger?: Logger }): Promise<ManagerGroup> {
+  static async of(count: number, options: GroupOptions): Promise<ManagerGroup> {
     const group = new ManagerGroup(options);
     await group.init();
     for (let number = 2; number <= count; number += 1) await group.addManager();

@@ -24,7 +24,8 @@ async function open(
   t: TestContext,
   managers = 1,
 ): Promise<{ group: ManagerGroup; nodes: RotatingGroup; worker: Held }> {
-  const group = await ManagerGroup.of(managers, { seed: 1 });
+  // A supplied root is tried in a TLS handshake, which checks certificates against the real date.
+  const group = await ManagerGroup.of(managers, { seed: 1, startMs: Date.now() - 86_400_000 });
   t.after(() => group.close());
   const nodes = await RotatingGroup.over(group);
   return { group, nodes, worker: await nodes.join() };
