@@ -26,7 +26,9 @@ export function summarize(jobs: readonly Job[], results: readonly Result[]): str
   return [
     ...new Set(results.flatMap(({ skipReasons }) => skipReasons.map((reason) => `skipped: ${reason}`)).sort()),
     ...table.map(([suite = "", ...cells]) => suite.padEnd(20) + cells.map((cell) => cell.padStart(10)).join("")),
-    ...results.filter(({ failed }) => failed > 0).map(({ name }) => `FAILED ${name}`),
+    ...results
+      .filter(({ failed }) => failed > 0)
+      .flatMap(({ firstFailure, name }) => [`FAILED ${name}`].concat(firstFailure ?? [])),
     `${sum(results, "passed")} passed, ${sum(results, "failed")} failed${skipped === 0 ? "" : `, ${skipped} skipped`}`,
   ].join("\n");
 }

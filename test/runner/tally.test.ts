@@ -8,13 +8,16 @@ import { test } from "node:test";
 import { PARTS } from "../parts.ts";
 import { execute } from "./execute.ts";
 import { jobsOf } from "./jobs.ts";
+import { summarize } from "./summary.ts";
 
 const unit = PARTS.find(({ name }) => name === "unit") ?? assert.fail();
 const PASS = 'test("passes", () => {});';
+const FAIL = 'test("fails", () => { throw new Error("the cause"); });';
 const EXIT = `${PASS} test("exits", () => new Promise(() => setTimeout(process.exit, 300, 0)));`;
 
 for (const [what, isolation, code, failed] of [
   ["passes", "process", PASS, 0],
+  ["fails", "process", FAIL, 1],
   ["has no test", "process", "", 1],
   ["exits early", "process", EXIT, 1],
   ["passes", "none", PASS, 0],
@@ -32,4 +35,6 @@ for (const [what, isolation, code, failed] of [
     t.mock.method(console, "log", () => undefined);
     const result = await execute(isolation === "none" ? job : { ...job, words: [file] }, t.signal);
     assert.equal(result.failed, failed);
+    if (code === FAIL)
+      assert.match(summarize([job], [result]), /\nFAILED .*\nfails: Error: the cause\n +at .*one\.test/);
   });

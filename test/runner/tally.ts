@@ -4,6 +4,7 @@
 import { resolve } from "node:path";
 import type { TestEvent } from "node:test/reporters";
 import { pathToFileURL } from "node:url";
+import { inspect } from "node:util";
 
 export interface Tally {
   readonly passed: number;
@@ -12,18 +13,24 @@ export interface Tally {
   readonly skipReasons: readonly string[];
   /** Test files in which no test was found. */
   readonly empty: readonly string[];
+  /** The name and error of the first failed test. */
+  readonly firstFailure?: string | undefined;
 }
+
+const FAILURE_LENGTH_MAX = 1_000;
 
 /** Yields a Tally as one line of JSON. */
 async function* tally(events: AsyncIterable<TestEvent>): AsyncGenerator<string, void> {
   const empty: string[] = [];
   const skipReasons: string[] = [];
   const isShared = process.execArgv.includes("--test-isolation=none");
-  let hasFailure = false;
+  let firstFailure: string | undefined;
   let hasFileFinished = false;
   for await (const { type, data } of events) {
+    if (type === "test:fail")
+      firstFailure ??= `${data.name}: ${inspect(data.details.error.cause)}`.slice(0, FAILURE_LENGTH_MAX);
     // In a shared process, the counts omit a top-level `after` hook.
-    hasFailure ||= type === "test:fail";
+    const hasFailure = firstFailure !== undefined;
     hasFileFinished ||= type === "test:summary" && data.file !== undefined;
     if (type === "test:pass") {
       // The runner reports a file without tests as a passed test named after the file.
@@ -38,7 +45,14 @@ async function* tally(events: AsyncIterable<TestEvent>): AsyncGenerator<string, 
       Number(hasFailure),
       isShared ? await countLoadErrors() : 0,
     );
-    const all: Tally = { passed: passed - empty.length, failed, skipped: skipped + todo, skipReasons, empty };
+    const all: Tally = {
+      passed: passed - empty.length,
+      failed,
+      skipped: skipped + todo,
+      skipReasons,
+      empty,
+      firstFailure,
+    };
     yield `${JSON.stringify(all)}\n`;
   }
 }
