@@ -72,7 +72,7 @@ function nodeRow(node: NormalizedNode, selfId: string, needsRotation: boolean): 
     Hostname: node.description.hostname,
     Status: isDegraded(node.status) ? "Degraded" : capitalize(nodeStateName(node.status.state)),
     Availability: capitalize(availabilityName(node.spec.availability)),
-    ManagerStatus: node.status.locked === true ? "Locked" : managerStatusName(node.managerStatus),
+    ManagerStatus: managerStatusName(node),
     TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : tlsStatus,
     EngineVersion: node.description.engineVersion,
     Labels: labelTexts(node.spec.labels).join(","),

@@ -37,10 +37,7 @@ export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
             "Manager Status",
             [
               ["Address", managerStatus.addr],
-              [
-                "Raft Status",
-                node.status.locked === true ? "Locked" : managerStatusName({ ...managerStatus, leader: false }),
-              ],
+              ["Raft Status", managerStatusName({ ...node, managerStatus: { ...managerStatus, leader: false } })],
               ["Leader", managerStatus.leader ? "Yes" : "No"],
             ],
           ],

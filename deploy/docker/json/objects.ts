@@ -1,7 +1,6 @@
 // Services, tasks and nodes in the JSON shape of Docker's Engine API. Pure.
 
 import {
-  type ManagerStatus,
   ManagerStatus_Reachability,
   type Meta,
   NodeStatus_State,
@@ -50,11 +49,12 @@ export function roleName(role: NodeRole): string {
   return role === NodeRole.MANAGER ? "manager" : "worker";
 }
 
-/** "Leader", "Reachable", "Unreachable", or "" for a worker. */
-export function managerStatusName(status: ManagerStatus | undefined): string {
-  if (status === undefined) return "";
-  if (status.leader) return "Leader";
-  const name = REACHABILITY[status.reachability];
+/** "Leader", "Reachable", "Unreachable", "Locked", or "" for a worker. */
+export function managerStatusName({ managerStatus, status }: NormalizedNode): string {
+  if (status.locked === true) return "Locked";
+  if (managerStatus === undefined) return "";
+  if (managerStatus.leader) return "Leader";
+  const name = REACHABILITY[managerStatus.reachability];
   return name.charAt(0).toUpperCase() + name.slice(1);
 }
 

@@ -49,7 +49,7 @@ export function nodeHealth(response: ListNodesResponse): NodeHealth {
   ];
   return {
     quorum,
-    managers: Object.fromEntries(managers.map(({ id, managerStatus }) => [id, managerStatusName(managerStatus)])),
+    managers: Object.fromEntries(managers.map((node) => [node.id, managerStatusName(node)])),
     degraded: Object.fromEntries(degraded.map(({ id, status }) => [id, status.message])),
     attention: attention.slice(0, ITEMS_MAX),
   };

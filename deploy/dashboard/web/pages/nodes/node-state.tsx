@@ -23,8 +23,7 @@ export function withHealth<Node extends NodeRow>(node: Node, health: Health): No
 
 export function roleText({ id, role }: NodeRow, health: Health): string {
   const state = typeof health === "object" ? health.managers[id] : undefined;
-  if (state === "Leader") return "Manager, leader";
-  if (state === "Unreachable") return "Manager, unreachable";
+  if (state === "Leader" || state === "Unreachable" || state === "Locked") return `Manager, ${state.toLowerCase()}`;
   return role === "manager" ? "Manager" : "Worker";
 }
 
