@@ -283,3 +283,17 @@ test("a standby that uses its predecessor's capacity does not start alongside it
   cluster.pass(1);
   assert.equal(cluster.images(), "good:1 good:1 good:2");
 });
+
+test("a standby that uses its predecessor's capacity waits for it to exit, however long that takes", async () => {
+  const cluster = await running(reserving(5e9));
+  const { fate } = cluster.fake;
+  cluster.fake.fate = ({ status }) => (status.state === TaskState.RUNNING ? status.state : undefined);
+  await cluster.update([image("good:2")]);
+  cluster.pass(90);
+  const standby = cluster.fake.wanted(cluster.web.id).find(({ replaces }) => replaces !== "");
+  assert.equal(standby?.desiredState, TaskState.READY);
+  assert.equal(cluster.fake.view.tasks.get(standby.replaces)?.desiredState, TaskState.SHUTDOWN);
+  cluster.fake.fate = fate;
+  cluster.pass(1);
+  assert.equal(cluster.images(), "good:1 good:1 good:2");
+});
