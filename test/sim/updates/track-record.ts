@@ -1,6 +1,7 @@
 // Tracks which releases of a service really ran. Between "certainly ran" and "certainly did not" is a margin in which a
 // manager may decide either way, because it learns of tasks late and may lose leadership before recording them.
 
+import { revisionsOf } from "../../../manager/store/revisions.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
@@ -16,8 +17,10 @@ const MARGIN_MS = 4_000;
 export class TrackRecord {
   /** The last release that certainly ran: in every slot, through the monitoring time. */
   proven: NormalizedTaskSpec | undefined;
-  /** That release, and the later ones that may count as having run. */
+  /** That release, the later ones that may count as having run, and those that a stack's rollback has restored. */
   readonly acceptable: Map<string, NormalizedTaskSpec> = new Map();
+  /** Every release that was ever acceptable. */
+  readonly #earlier = new Set<string>();
   /** Since when the service's release has run in every slot. */
   #whole: { readonly spec: NormalizedTaskSpec; readonly since: Moment } | undefined;
 
@@ -44,6 +47,9 @@ export class TrackRecord {
     );
     const mayHaveRun = own.some((task) => isHealthy(change, task) || containers.mayHaveRunFor(task.id, MONITOR_MS / 2));
     if (mayHaveRun && (isEverywhere || isCompleted)) this.acceptable.set(release, spec.task);
+    // A failed deploy discards what ran since it began.
+    if (this.#earlier.has(release) && isStackRollback(change)) this.acceptable.set(release, spec.task);
+    for (const each of this.acceptable.keys()) this.#earlier.add(each);
     const isFull = all.length > 0 && own.length === all.length && all.length === (replicasOf(spec) ?? all.length);
     const isHeld = isPaused(status) || (status?.canary ?? 0) > 0;
     if (!isFull || isHeld || !own.every((task) => isHealthy(change, task))) this.#whole = undefined;
@@ -57,4 +63,10 @@ export class TrackRecord {
     this.acceptable.clear();
     this.acceptable.set(releaseOf(spec), spec);
   }
+}
+
+function isStackRollback({ after: { service }, view }: Change): boolean {
+  return revisionsOf(view, service.id).some(
+    ({ action, number }) => number === service.revision && action === "stack rollback",
+  );
 }
