@@ -10,7 +10,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
 import type { PlacementRequest } from "./filters.ts";
 import { isPausedByMove } from "./move-pause.ts";
-import { addresslessStandbyOf } from "./standby.ts";
+import { addresslessStandbyOf, predecessorOf } from "./standby.ts";
 
 /** An update that waited for a volume move replaces the move's pending task within this time after the failure. */
 const RETURN_WINDOW_MS = 60_000;
@@ -28,7 +28,7 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
   return {
     task,
     placement: isOwn ? task.spec.placement : service.spec.task.placement,
-    returnsTo: reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task),
+    returnsTo: reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task),
     reservedOn,
     isPlanned: isPlanned(tx, task),
     encryptedNetwork: encryptedNetworkOf(tx, task),
@@ -52,15 +52,31 @@ function targetOf(tx: ReadTx, task: NormalizedTask): string | undefined {
     .find(({ volumes }) => volumes.some((name) => names.includes(name)))?.targetNodeId;
 }
 
-/** Returns the source of the failed volume move that stopped the slot's task. A slot returns there only once. */
+/** Returns the source of the failed volume move that stopped the slot's task. */
 function sourceOf(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeMoves.count() === 0 || task.jobIteration > 0 || task.replaces !== "") return undefined;
   return tx.volumeMoves.all().find((move) => {
     const { committed, phaseAtMs, services, stoppedAtMs } = move;
     if (!hasMoveFailed(move) || committed || stoppedAtMs === 0 || !services.includes(task.serviceName)) return false;
-    const hasReturned = tx.tasks
-      .bySlot(task)
-      .some(({ meta, nodeId }) => nodeId !== "" && meta.createdAtMs >= stoppedAtMs);
-    return !hasReturned && task.meta.createdAtMs <= phaseAtMs + RETURN_WINDOW_MS;
+    return mayReturn(tx, task, { fromMs: stoppedAtMs, untilMs: phaseAtMs });
   })?.sourceNodeId;
+}
+
+/** Returns the home of the volume whose restore stopped the slot's task. */
+function homeAfterRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
+  if (tx.volumeRestores.count() === 0 || predecessorOf(tx, task) !== undefined) return undefined;
+  const restore = task.spec.container.mounts
+    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
+    .find(({ meta, phaseAtMs, stop }) => stop && mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
+  return restore && tx.volumes.byName(restore.volume).find(({ homeOf }) => homeOf.includes(task.serviceName))?.nodeId;
+}
+
+/** A slot returns only once from the operation that stopped it. */
+function mayReturn(
+  tx: ReadTx,
+  task: NormalizedTask,
+  { fromMs, untilMs }: { readonly fromMs: number; readonly untilMs: number },
+): boolean {
+  const hasReturned = tx.tasks.bySlot(task).some(({ meta, nodeId }) => nodeId !== "" && meta.createdAtMs >= fromMs);
+  return !hasReturned && task.meta.createdAtMs <= untilMs + RETURN_WINDOW_MS;
 }

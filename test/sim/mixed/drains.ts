@@ -1,6 +1,7 @@
 // Drains, pauses, relabels and rebalances the workers, and checks that this stops no task whose successor has no node.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
+import { awaitedRestore } from "../../../manager/volumes/backups/restores.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
@@ -70,6 +71,8 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   const node = view.nodes.get(nodeId);
   if (task?.desiredState !== TaskState.SHUTDOWN || task.status.state !== TaskState.RUNNING) return undefined;
   if (node === undefined || node.spec.drainForce || node.status.state === NodeStatus_State.DOWN) return undefined;
+  // `volume restore --stop` stops the task whether or not a drain has given it a successor.
+  if (awaitedRestore(view, task) !== undefined) return undefined;
   return view.tasks
     .bySlot(task)
     .find(({ cause, desiredState }) => wantsToRun(desiredState) && ["drain", "rebalance"].includes(cause));

@@ -187,6 +187,23 @@ test("--stop does not stop a task that could not start again, and is not sent to
   assert.throws(() => checkLeaderSupports(call, { level: 3, version: "0.3.0", addr: "m1" }), /--stop/);
 });
 
+for (const outcome of [Phase.COMPLETE, Phase.FAILED])
+  for (const when of ["before", "after"])
+    test(`a task returns from a restore in phase ${outcome} to a node that was drained ${when} it stopped`, async (t) => {
+      const cluster = await backedUp(t);
+      await cluster.pass(1_000);
+      cluster.silent.add("a");
+      await cluster.ok("restore data --overwrite --stop -d");
+      if (when === "after") await download(cluster, "data", State.RUNNING);
+      cluster.setAvailability("a", NodeSpec_Availability.DRAIN);
+      await cluster.pass();
+      await download(cluster, "data", State.RUNNING);
+      assert.deepEqual(cluster.running("db"), []);
+      if (outcome === Phase.FAILED) await download(cluster, "data", State.FAILED);
+      await heal(cluster);
+      assert.deepEqual([phases(cluster), cluster.running("db").map(({ nodeId }) => nodeId)], [[outcome], ["a"]]);
+    });
+
 test("a task runs on while its restore waits for a backup", async (t) => {
   const cluster = await backedUp(t);
   const { id } = cluster.first("db");
