@@ -4,6 +4,8 @@ import { printDuration } from "../../../proto/base/units.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { GROUP_MOVES } from "../../../proto/model/volume/features.ts";
+import { stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../pass.ts";
@@ -27,6 +29,15 @@ const LASTING = /\bspace\b|\bin use\b/i;
 export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: string): string {
   const index = volumes.indexOf(volume);
   return index === 0 ? id : `${id}-${index}`;
+}
+
+/** A leader of 0.3.0 gives all volumes the same staged copy, which must then never be used. */
+export function whyMixedUp(tx: WriteTx, move: NormalizedVolumeMove): string | undefined {
+  if (move.volumes.length === 1) return undefined;
+  const reason = "a manager older than 0.4.0 cannot move several volumes together";
+  if (!tx.allows(GROUP_MOVES)) return `${reason}: upgrade every manager`;
+  const isShared = tx.volumeJobs.byOwner(move.id).some((job) => stagedIdOf(job) !== stagedIdFor(move, job.volume));
+  return isShared ? `${reason}: start the move again` : undefined;
 }
 
 /** Returns the move with a new job for each volume. Its phase says whether they are final. */

@@ -8,7 +8,7 @@ import { CANCELLED_ERROR, drainMovesVolumes, isInPlace } from "../../../proto/mo
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
-import { awaitRound, withNewRound } from "./copy-jobs.ts";
+import { awaitRound, whyMixedUp, withNewRound } from "./copy-jobs.ts";
 import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
 import { commitMove, inPhase, isReversible } from "./outcome.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
@@ -32,6 +32,8 @@ interface Checked {
 }
 
 export function stepOf(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): Step {
+  const mixedUp = whyMixedUp(tx, move);
+  if (mixedUp !== undefined && isReversible(tx, move)) return failed(mixedUp);
   if (move.phase === STARTING) return starting(tx, move, run);
   const source = tx.nodes.get(move.sourceNodeId);
   if (source === undefined) return failed(`node ${move.sourceHostname} was removed from the cluster`);

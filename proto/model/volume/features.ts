@@ -17,6 +17,14 @@ export const VOLUME_JOBS: Feature = {
   otherwise: "refuse",
 };
 
+/** An older leader would copy them into one directory. Nothing is stored. */
+export const GROUP_MOVES: Feature = {
+  level: 4,
+  what: "moving several volumes together",
+  fields: [],
+  otherwise: "leave out at first",
+};
+
 /** An older manager drops it, and the leader derives it again for the volumes that are in use. */
 export const VOLUME_PLACEMENT: Feature = {
   level: 4,
@@ -156,6 +164,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   RESTORE_TESTS,
   SFTP,
   VOLUME_JOBS,
+  GROUP_MOVES,
   GUARDED_RESTORES,
   RESTORE_OPTIONS,
   VOLUME_PLACEMENT,
