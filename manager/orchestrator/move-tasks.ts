@@ -24,10 +24,10 @@ import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { tasksToStop } from "../volumes/backups/restore-stop.ts";
 import { mountsAny, tasksOnSource } from "../volumes/moves/tasks.ts";
-import { NO_RESTARTS, newTask, replaceTask } from "./new-task.ts";
+import { NO_RESTARTS, newTask, replaceTask, stopTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
-import { type TaskVersion, versionAfter } from "./update/held-back.ts";
+import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -79,11 +79,12 @@ export class MoveTasksPass implements Pass {
     return !isServing(task) || isJob(service.spec) || this.#prepare(tx, { old: task, service }, run);
   }
 
-  /** Adds a placeholder, unless an update is about to replace the task on the source. */
+  /** Adds a placeholder, unless an update is about to replace the task on the source. A paused one gives way. */
   #prepare(tx: WriteTx, { old, service }: Pair, { limit, now }: Run): boolean {
     const slot = slotOf(tx, old);
     if (slot === undefined || old.slot === 0) return true;
     const { current, outgoing } = slot;
+    if (isSuspended(slot, service) && wasAssigned(current)) return stopTask(tx, current, limit);
     const like = heldVersionOf(tx, { old, service });
     const isAlone = current.id === old.id && outgoing === undefined;
     const hasStuckSuccessor =

@@ -6,6 +6,7 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { routedDrainMs } from "../../../proto/model/routes/drain.ts";
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { leastAvailable } from "../../../proto/model/service/move-plan.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isServing, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
@@ -50,7 +51,11 @@ export function unprepared(
       return { what, changedAtMs: placeholder.meta.updatedAtMs };
     }
     const busy = tasks.find(({ desiredState, nodeId }) => nodeId !== "" && desiredState === TaskState.RUNNING);
-    if (busy !== undefined) return { what: `${taskName(busy)} to be running and up to date`, changedAtMs: 0 };
+    if (busy === undefined) continue;
+    const { spec, updateStatus } = member.service;
+    const isStuck = isPaused(updateStatus) && !tasks.every(isServing);
+    const advice = `, but its update is paused: fix the service, or run "tsswarm service rollback ${spec.name}"`;
+    return { what: `${taskName(busy)} to be running and up to date${isStuck ? advice : ""}`, changedAtMs: 0 };
   }
   return undefined;
 }

@@ -94,3 +94,29 @@ test("the update lasts until the task has moved, and monitors it there", () => {
     assert.match(cluster.service("db").updateStatus?.message ?? "", /paused due to failure/);
   }
 });
+
+/** The update has paused because its task stays in that state. */
+function pausedIn(state: TaskState): MoveCluster {
+  const cluster = new MoveCluster();
+  const old = cluster.start("db", [DATA]);
+  cluster.fate = ({ desiredState, spec, status }) =>
+    spec.forceUpdate > 0 && status.state === state && desiredState <= TaskState.RUNNING ? state : undefined;
+  cluster.forceUpdate("db");
+  cluster.settle();
+  assert.deepEqual([old.nodeId, isPaused(cluster.service("db").updateStatus)], ["a", true]);
+  return cluster;
+}
+
+test("the old version moves although a paused update has left a successor beside it", () => {
+  const cluster = pausedIn(TaskState.PREPARING);
+  cluster.reach(cluster.move("data", "b"), COMPLETE);
+  const { nodeId, spec } = cluster.first("db");
+  assert.deepEqual([nodeId, spec.forceUpdate, isPaused(cluster.service("db").updateStatus)], ["b", 0, true]);
+});
+
+test("a move that waits for the task of a paused update says so at once", () => {
+  const cluster = pausedIn(TaskState.STARTING);
+  const id = cluster.move("data", "b");
+  rest(cluster);
+  assert.match(cluster.moveOf(id).waiting, /^db.1 .*its update is paused.*"tsswarm service rollback db"/);
+});
