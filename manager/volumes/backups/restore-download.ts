@@ -6,6 +6,7 @@ import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
 import { failureOf, stallsAtMs } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
@@ -59,7 +60,7 @@ export function whyNotInstalling(tx: ReadTx, restore: NormalizedVolumeRestore): 
   if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
   if (isBeingBackedUp(tx, restore)) return `volume ${volume} is being backed up`;
   const [task] = tasksInTheWay(tx, restore);
-  return task && `task ${taskName(task)} has yet to stop`;
+  return task === undefined ? whyWritersUnknown(tx) : `task ${taskName(task)} has yet to stop`;
 }
 
 /** A node does not replace a volume that a backup is reading. */

@@ -10,6 +10,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
+import { RestoreGate } from "../../placement/restore-gate.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, hostOf, isHome } from "../copies.ts";
 import { returnedAfterRestore } from "../recovery/survivors.ts";
@@ -30,6 +31,11 @@ export function awaitedReports(tx: ReadTx): string | undefined {
     .filter((node) => node.status.state !== NodeStatus_State.DOWN && mayReportVolumes(node));
   if (awaited.length === 0) return undefined;
   return `the restore is waiting for a volume report from ${shortList(awaited.map(nodeName).sort(), NAMED_MAX)}`;
+}
+
+/** Says why no home may be replaced yet: a restored state may lack the current copy, or the task that writes to it. */
+export function whyWritersUnknown(tx: ReadTx): string | undefined {
+  return awaitedReports(tx) ?? RestoreGate.of(tx)?.awaitedNodes;
 }
 
 /** Whether the node joined after the epoch was assigned, which another cluster may then have done. */

@@ -19,6 +19,7 @@ import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { activateCopy } from "../../../volumes/epochs/activate.ts";
 import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
+import { whyWritersUnknown } from "../../../volumes/epochs/conflicts.ts";
 import { choices } from "../../../volumes/remedies/options.ts";
 import { adviceText } from "../../../volumes/remedies/remedies.ts";
 import { withCompanions } from "../../../volumes/replicas/desired.ts";
@@ -30,6 +31,8 @@ import { findSource, unconfirmedExit } from "./source.ts";
 export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): FailoverVolumeResponse {
   const { dryRun, force, name, nodeRef } = request;
   checkVolumeName(name);
+  const unknown = whyWritersUnknown(tx);
+  if (unknown !== undefined) throw preconditionError(`${unknown}: try again when every node has reported or is down`);
   const requested = nodeRef === "" ? undefined : findNode(tx, nodeRef);
   const first = findSource(tx, name, requested?.id);
   const sources = withCompanions(tx, first);

@@ -8,6 +8,7 @@ import { activateCopy } from "../../../../../manager/volumes/epochs/activate.ts"
 import { defined } from "../../../../../proto/base/assert.ts";
 import { parseAutoscale } from "../../../../../proto/fields/autoscale.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../../proto/gen/backups.ts";
+import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../../../proto/gen/specs.ts";
 import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
@@ -315,5 +316,26 @@ test("a download that was queued for hours gets time to start, but not for ever"
     assert.equal(phase(), Phase.DOWNLOADING);
     for (let round = 0; round < 2; round += 1) await cluster.pass(600_000);
     assert.equal(phase(), Phase.FAILED);
+  }
+});
+
+test("in a restored state, a restore or a failover waits for the nodes that may have become the home", async (t) => {
+  for (const report of ["volume", "task"]) {
+    const cluster = await backedUp(t);
+    cluster.scale("db", 0);
+    await cluster.pass();
+    const setAwaited = (isAwaited: boolean): void => {
+      const restore = { ...RestoreHold.create(), unreportedNodeIds: isAwaited ? ["b"] : [] };
+      if (report === "volume") cluster.changeNode("b", (node) => ({ ...node, volumesUnreported: isAwaited }));
+      else cluster.commit((tx) => tx.clusters.all().forEach((each) => tx.clusters.update({ ...each, restore })));
+    };
+    cluster.silent.add("b");
+    setAwaited(true);
+    await cluster.ok("restore data --overwrite --node a -d");
+    assert.deepEqual(phases(cluster), [Phase.DOWNLOADING]);
+    await cluster.fails("failover data --force", new RegExp(`waiting for a ${report} report from host-b`));
+    setAwaited(false);
+    await cluster.pass();
+    assert.deepEqual(phases(cluster), [Phase.COMPLETE]);
   }
 });
