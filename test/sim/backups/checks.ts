@@ -21,6 +21,8 @@ interface Data {
 export class BackupChecks {
   /** By ID of a backup job, the schedules that it is for. */
   readonly scheduleIds: Map<string, readonly string[]> = new Map();
+  /** IDs of the copies that a restore with --node has named. */
+  readonly chosenCopyIds: Set<string> = new Set();
   readonly #deps: WorkloadDeps;
   readonly #hosts: Hosts;
   readonly #situations: Situations;

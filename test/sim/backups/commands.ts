@@ -2,6 +2,7 @@
 
 import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
+import { copyId } from "../../../manager/volumes/copies.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
@@ -78,6 +79,7 @@ export class BackupCommands {
       stop: this.#random.float() < 0.5,
     };
     this.#world.trace(`restore ${JSON.stringify(request)}`);
+    this.#world.checks.chosenCopyIds.add(copyId({ name: volume, nodeId: request.nodeRef }));
     await control.restoreVolume(request, LOCAL);
   }
 

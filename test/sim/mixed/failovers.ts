@@ -2,8 +2,10 @@
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { Operators } from "../operators.ts";
@@ -14,6 +16,7 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
   const random = fork();
   const operators = new Operators({ random, hosts, trace });
   let homeId: string | undefined;
+  const cancelledEpochs = new Set<number>();
   const isPromoting = (view: ReadTx): boolean => view.volumes.byName(REPLICATED).some(awaitsPromotion);
   return {
     disturb: (agents) => {
@@ -27,15 +30,27 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
       homeId = hasReplica(view) ? nodeId : undefined;
       if (isPromoting(view) && random.float() < 0.15) {
         trace("cancel the failover");
+        const epochs = view.volumes.byName(REPLICATED).filter(awaitsPromotion).map(epochOf);
         await control.cancelVolumeOperation({ kind: "failover", volume: REPLICATED }, LOCAL);
+        for (const epoch of epochs) cancelledEpochs.add(epoch);
       } else if (random.float() < (view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN ? 0.7 : 0.05)) {
         const force = random.float() < 0.7;
         trace(`fail over${force ? " with --force" : ""}`);
-        writes.failovers.add(REPLICATED);
-        await control.failoverVolume({ name: REPLICATED, nodeRef: "", force, dryRun: false }, LOCAL);
+        writes.failovers += 1;
+        await control
+          .failoverVolume({ name: REPLICATED, nodeRef: "", force, dryRun: false }, LOCAL)
+          .catch((error: unknown) => {
+            if (isSwarmError(error, "FailedPrecondition", "NotFound")) writes.failovers -= 1;
+            throw error;
+          });
         const writer = hosts.usersOf(REPLICATED).find((task) => task.nodeId === nodeId);
         if (!force && writer !== undefined) fail(`a failover needs no --force although task ${writer.id} still writes`);
       }
+    },
+    restored: () => cancelledEpochs.clear(),
+    look: (view) => {
+      const home = homeOf(view);
+      if (home !== undefined && cancelledEpochs.has(epochOf(home))) fail("a cancelled failover takes effect");
     },
     restProblem: (view) => (hasReplica(view) ? undefined : `volume ${REPLICATED} has no current replica`),
     isRare: true,

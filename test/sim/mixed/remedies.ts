@@ -1,9 +1,11 @@
 // Follows the managers' advice where a volume is meant to wait for an operator. Anywhere else, that is a violation.
 
+import type { ReadTx } from "../../../manager/store/tx.ts";
 import { isHome } from "../../../manager/volumes/copies.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
@@ -13,18 +15,35 @@ import { VOLUMES } from "./stack.ts";
 
 const PAIR = VOLUMES.slice(1);
 
-export function remedies({ fail, nodes, trace }: World): Feature {
+export function remedies({ checks, fail, nodes, trace }: World): Feature {
   let isStateRestored = false;
-  /** A restore with --node separates the volumes of a task, with a warning. So does a move while no service has them. */
-  let maySeparate = false;
+  /** As of the previous commit, the node that has both volumes. */
+  let commonNodeId: string | undefined;
+  /** A restore with --node separates the volumes of a task, with a warning. While no service has them, anything may. */
+  const maySeparate = (view: ReadTx, { activation, id }: NormalizedVolumeCopy): boolean => {
+    const restore = view.volumeRestores.get(activation?.stagedId ?? "");
+    const { services } = restore ?? view.volumeMoves.get(activation?.stagedId ?? "") ?? {};
+    return services?.length === 0 || (restore !== undefined && checks.chosenCopyIds.has(id));
+  };
   return {
     restored: () => {
       isStateRestored = true;
     },
     look: (view) => {
-      maySeparate ||=
-        view.volumeRestores.all().some(({ volume }) => PAIR.includes(volume)) ||
-        view.volumeMoves.all().some(({ services }) => services.length === 0);
+      const homes = homesOf(view);
+      const [left, ...others] = homes.filter(({ nodeId }) => nodeId !== commonNodeId);
+      if (
+        commonNodeId !== undefined &&
+        left !== undefined &&
+        others.length === 0 &&
+        !isStateRestored &&
+        !maySeparate(view, left)
+      )
+        fail(`volume ${left.name} goes to ${left.nodeId} without the other volume of its task`);
+      const isCommon = homes[0]?.nodeId === homes[1]?.nodeId;
+      // A move that would reunite them can be undone until it is activated.
+      if (!isCommon || commonNodeId !== undefined || !homes.some(awaitsActivation))
+        commonNodeId = isCommon ? homes[0]?.nodeId : undefined;
     },
     repair: async ({ control, store }) => {
       const view = store.view();
@@ -40,17 +59,20 @@ export function remedies({ fail, nodes, trace }: World): Feature {
           nodes.get(nodeId)?.copies.remove(name);
       // A restored state does not know whether the move that sealed a home was committed.
       const sealed = view.volumes.all().find((copy) => isHome(copy) && copy.disk?.state === VolumeDisk_State.SEALED);
-      const [first, second] = PAIR.map((name) => view.volumes.byName(name).find(isHome));
+      const [first, second] = homesOf(view);
       if (sealed !== undefined) {
         if (!isStateRestored) fail(`the home of volume ${sealed.name} stays sealed`);
         trace(`use ${sealed.name} on ${sealed.nodeId}`);
         await control.useVolume({ name: sealed.name, nodeRef: sealed.nodeId, serviceRef: "", force: false }, LOCAL);
       } else if (first !== undefined && second !== undefined && first.nodeId !== second.nodeId) {
-        if (!isStateRestored && !maySeparate) fail("the volumes of a task are separated");
         nodes.get(first.nodeId)?.copies.remove(second.name);
         await control.moveVolume({ name: second.name, nodeRef: first.nodeId, fromRef: "", dryRun: false }, LOCAL);
       } else return;
       throw preconditionError("the advice about a volume does not help");
     },
   };
+}
+
+function homesOf(view: ReadTx): readonly NormalizedVolumeCopy[] {
+  return PAIR.flatMap((name) => view.volumes.byName(name).find(isHome) ?? []);
 }

@@ -13,8 +13,8 @@ interface Contents {
 }
 
 export class WriteChecks {
-  /** The volumes for which a failover was requested. */
-  readonly failovers: Set<string> = new Set();
+  /** The requested failovers that were neither rejected nor carried out. */
+  failovers = 0;
   readonly situations: Record<"tasks started on moved data" | "tasks started on a promoted replica", number> = {
     "tasks started on moved data": 0,
     "tasks started on a promoted replica": 0,
@@ -46,7 +46,7 @@ export class WriteChecks {
   }
 
   promoted({ lastWrite, volume }: Contents): void {
-    if (!this.failovers.has(volume)) this.#fail(`a replica of volume ${volume} is promoted without a failover`);
+    if ((this.failovers -= 1) < 0) this.#fail(`a replica of volume ${volume} is promoted without a failover`);
     this.allow({ lastWrite, volume });
   }
 
