@@ -8,6 +8,7 @@ import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { mountsAny } from "../moves/tasks.ts";
 import { activateCopy } from "./activate.ts";
+import { restoreOrActivationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
 
 /** Whether an activation is still pending, and no task can have written to the copies that are already active. */
@@ -17,9 +18,18 @@ export function canUndo(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): bo
       .byNode(nodeId)
       .filter((task) => !isTerminal(task.status.state) || task.endedAtMs >= (activation?.epoch ?? 0) * 1_000)
       .some((task) => !isPlaceholder(task) && mountsAny(task, [name]));
-  // A restored state does not know what happened after its backup.
-  if (restoreHoldOf(tx) !== undefined || !copies.some(awaitsActivation)) return false;
+  if (isUndoSuspended(tx, copies) || !copies.some(awaitsActivation)) return false;
   return copies.every((copy) => awaitsActivation(copy) || !wasUsed(copy));
+}
+
+/**
+ * A restored state does not know what happened after its backup. A volume restore has chosen its node and its epoch by
+ * the new home, and the old one must not outrank it.
+ */
+export function isUndoSuspended(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): boolean {
+  return (
+    restoreHoldOf(tx) !== undefined || copies.some(({ name }) => restoreOrActivationOn(tx, name)?.kind === "restore")
+  );
 }
 
 /** Whether its node had the copy when it last reported. */

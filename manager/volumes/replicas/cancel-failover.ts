@@ -4,15 +4,15 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
 import { activationErrorOf, relativesOf } from "../epochs/blocked.ts";
+import { checkNoOperation } from "../epochs/busy.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
-import { canUndo, isIntact, undoActivation } from "../epochs/undo.ts";
+import { canUndo, isIntact, isUndoSuspended, undoActivation } from "../epochs/undo.ts";
 import { withCompanions } from "./desired.ts";
 
 /** No staged copy has this ID, so the activation succeeds only if the replica is already promoted. */
@@ -30,6 +30,7 @@ export function awaitsCancellation(copy: NormalizedVolumeCopy): boolean {
 /** Also takes back the other volumes of the same tasks. Throws FailedPrecondition. */
 export function cancelFailover(tx: WriteTx, replica: NormalizedVolumeCopy): void {
   if (takeBack(tx, replica)) return;
+  checkNoOperation(tx, replica.name, ["activation"]);
   throw preconditionError(
     `the failover of volume ${replica.name} is still pending, but it is too late to cancel: ${hostOf(tx, replica)} may already have promoted a volume of its tasks`,
   );
@@ -37,8 +38,8 @@ export function cancelFailover(tx: WriteTx, replica: NormalizedVolumeCopy): void
 
 /** If it is too late for one volume of a task, all of them are promoted. Returns false if the transaction is full. */
 export function continueCancellation(tx: WriteTx, replica: NormalizedVolumeCopy, limit: number): boolean {
-  if (restoreHoldOf(tx) !== undefined) return true;
   const copies = withCompanions(tx, replica);
+  if (isUndoSuspended(tx, copies)) return true;
   const writes = copies.flatMap((copy) =>
     activationWrites(tx, copy, { services: [], replaces: relativesOf(tx, copy), now: tx.atMs }),
   );

@@ -306,6 +306,33 @@ test("without the old home, a cancelled failover is listed until the node respon
   assert.deepEqual([cluster.disks.get("b.data")?.state, cluster.running("db")], [VolumeDisk_State.REPLICA, []]);
 });
 
+for (const operation of ["failover data --force", "move data host-b"])
+  test(`"volume ${operation}" is not undone under a restore, which would lose to the old home`, async (t) => {
+    const cluster = await database(t);
+    await cluster.ok("backup data");
+    cluster.scale("db", 0);
+    await cluster.pass();
+    cluster.silent.add("b");
+    await cluster.ok(`${operation} --detach`);
+    const finish = async (kind: string): Promise<void> => {
+      const done = { state: VolumeJobStatus_State.SUCCEEDED, changedAtMs: cluster.nowMs };
+      for (const job of cluster.view.volumeJobs.all().filter(({ work }) => work?.$case === kind))
+        cluster.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, ...done } }));
+      await cluster.pass();
+    };
+    for (const kind of ["copy", "copy"]) await finish(kind);
+    await cluster.ok("restore data --overwrite --detach");
+    await finish("restore");
+    const request = { kind: operation.split(" ")[0] ?? "", volume: "data" };
+    await assert.rejects(
+      createControl(cluster.deps).cancelVolumeOperation(request, LOCAL),
+      /is being restored|is already on host-b/,
+    );
+    cluster.scale("db", 1);
+    await recover(cluster);
+    assert.equal(cluster.first("db").nodeId, "b");
+  });
+
 test("a cancelled failover continues the old home's backup series", async (t) => {
   const cluster = await database(t);
   const origin = (): string => originOf(defined(cluster.view.volumes.get("a.data"), "the home"));
