@@ -35,8 +35,8 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
   mutant("keeps the copy jobs of a move that has ended", {
     seed: 7,
     file: "volumes/moves/copy-jobs.ts",
-    find: "tx.volumeJobs.byOwner(move.id)",
-    replace: "[]",
+    find: "return tx.volumeJobs.byOwner(move.id)",
+    replace: "return []",
   }),
   mutant("starts a task on an empty volume instead of waiting for its home", {
     seed: 10,

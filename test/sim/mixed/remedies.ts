@@ -1,7 +1,8 @@
 // Follows the managers' advice where a volume is meant to wait for an operator. Anywhere else, that is a violation.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
-import { isHome } from "../../../manager/volumes/copies.ts";
+import { isLost } from "../../../manager/volumes/backups/restores.ts";
+import { copyId, isHome } from "../../../manager/volumes/copies.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -19,11 +20,14 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
   let isStateRestored = false;
   /** As of the previous commit, the node that has both volumes. */
   let commonNodeId: string | undefined;
-  /** A restore with --node separates the volumes of a task, with a warning. While no service has them, anything may. */
-  const maySeparate = (view: ReadTx, { activation, id }: NormalizedVolumeCopy): boolean => {
-    const restore = view.volumeRestores.get(activation?.stagedId ?? "");
-    const { services } = restore ?? view.volumeMoves.get(activation?.stagedId ?? "") ?? {};
-    return services?.length === 0 || (restore !== undefined && checks.chosenCopyIds.has(id));
+  /** By ID of a restore, whether it may separate them: it has --node, or began while their node was down. */
+  const isSeparating = new Map<string, boolean>();
+  /** While no service has the volumes, any restore or move may. */
+  const maySeparate = (view: ReadTx, { activation }: NormalizedVolumeCopy): boolean => {
+    const id = activation?.stagedId ?? "";
+    return (
+      isSeparating.get(id) === true || (view.volumeRestores.get(id) ?? view.volumeMoves.get(id))?.services.length === 0
+    );
   };
   return {
     restored: () => {
@@ -31,6 +35,9 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
     },
     look: (view) => {
       const homes = homesOf(view);
+      const isDown = homes.some(({ nodeId }) => isLost(view, nodeId));
+      for (const { id, nodeId, volume: name } of view.volumeRestores.all())
+        if (!isSeparating.has(id)) isSeparating.set(id, isDown || checks.chosenCopyIds.has(copyId({ name, nodeId })));
       const [left, ...others] = homes.filter(({ nodeId }) => nodeId !== commonNodeId);
       if (
         commonNodeId !== undefined &&
