@@ -16,6 +16,7 @@ import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
+import { type Arrivals, withArrivals } from "./arrivals.ts";
 import { rejectedByEncryption } from "./encryption.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
@@ -53,6 +54,7 @@ export interface PlacementRequest {
   readonly returnsTo?: string | undefined;
   /** The node on which room is reserved for the task. */
   readonly reservedOn?: string | undefined;
+  readonly arrivals?: Arrivals | undefined;
   /** Whether a plan may have named its node. Ties are then decided by node ID, not by the order of earlier placements. */
   readonly isPlanned?: boolean;
   /** The name of an encrypted network that the task is on. */
@@ -60,7 +62,13 @@ export interface PlacementRequest {
 }
 
 /** A group of equivalent tasks can share the filters. */
-export function filtersFor({ encryptedNetwork, task, placement, returnsTo }: PlacementRequest): readonly Filter[] {
+export function filtersFor({
+  arrivals,
+  encryptedNetwork,
+  task,
+  placement,
+  returnsTo,
+}: PlacementRequest): readonly Filter[] {
   const isPrivate = task.spec.container.usernsMode === USERNS_PRIVATE;
   const filters = [
     ownNode(task),
@@ -69,8 +77,26 @@ export function filtersFor({ encryptedNetwork, task, placement, returnsTo }: Pla
     ports(task),
     maxReplicas(task, placement.maxReplicasPerNode),
     affinities(task, placement.affinities.map(parseAffinity)),
-  ];
-  return filters.flatMap((filter) => filter ?? []);
+  ].flatMap((filter) => filter ?? []);
+  return arrivals === undefined ? filters : [...filters, leavesRoom(arrivals, filters)];
+}
+
+/** Rejects a node that the other filters accept only until the tasks of its volume moves arrive. */
+function leavesRoom(arrivals: Arrivals, others: readonly Filter[]): Filter {
+  const accepts = (load: NodeLoad): boolean => {
+    const tasks = arrivals(load.node.id);
+    const fits = (): boolean => acceptsAll(others, load);
+    return tasks.length === 0 || !fits() || withArrivals(load, tasks, fits);
+  };
+  const rejection = {
+    message: "its capacity is reserved for a volume move",
+    remedy: "add capacity, or cancel the move",
+  };
+  return {
+    accepts,
+    reason: (count) => `capacity reserved for a volume move on ${nodes(count)}`,
+    refusals: (load) => (accepts(load) ? [] : [rejection]),
+  };
 }
 
 /** On a node without tasks, these decide whether it could ever run the task. */

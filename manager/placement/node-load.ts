@@ -149,6 +149,10 @@ export class NodeLoad {
     return undefined;
   }
 
+  all(): readonly NormalizedTask[] {
+    return [...this.#counted.values()];
+  }
+
   task(id: string): NormalizedTask | undefined {
     return this.#counted.get(id);
   }

@@ -7,6 +7,7 @@ import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
 import { hasMoveFailed, isMoveActive } from "../../proto/model/volume/move.ts";
 import { mountSourceForSlot } from "../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { arrivalsBefore } from "./arrivals.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
 import type { PlacementRequest } from "./filters.ts";
 import { isPausedByMove } from "./move-pause.ts";
@@ -30,6 +31,7 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
     placement: isOwn ? task.spec.placement : service.spec.task.placement,
     returnsTo: reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task),
     reservedOn,
+    arrivals: arrivalsBefore(tx, task),
     isPlanned: isPlanned(tx, task),
     encryptedNetwork: encryptedNetworkOf(tx, task),
   };

@@ -29,9 +29,7 @@ const REASONS_MAX = 3;
 
 /** Returns undefined if the node can take the volumes and their tasks. */
 export function whyUnfit(tx: ReadTx, group: MoveGroup, stored: NormalizedNode): string | undefined {
-  // A node that has yet to report to a new leader is presumed to be up.
-  const isSilent = stored.status.state === NodeStatus_State.UNKNOWN;
-  const node = isSilent ? { ...stored, status: { ...stored.status, state: NodeStatus_State.READY } } : stored;
+  const node = presumedUp(stored);
   const reasons = group.volumes.map((name) => {
     const engine = engineOf(copyOn(tx, group.source, name));
     return whyUnsupported(node, engine) ?? whyConflicting(tx, group, { name, node });
@@ -46,16 +44,18 @@ export function chooseTarget(
   { book, now, tried }: { readonly book: LoadBook; readonly now: UnixMs; readonly tried: readonly string[] },
 ): NormalizedNode | string {
   const reasons: string[] = [];
-  let fit = [...book.byTasks()].filter(({ node }) => {
+  let fit = [...book.byTasks()].filter((load) => {
+    const { node } = load;
     if (node.id === group.source.id || tried.includes(node.id)) return false;
-    const reason = whyUnfit(tx, group, node);
+    const reason =
+      whyUnfit(tx, group, node) ?? whyNoRoom(tx, new NodeLoad(presumedUp(node), load.all()), moversOf(tx, group, node));
     if (reason !== undefined) reasons.push(reason);
     return reason === undefined;
   });
   const hasReplica = ({ node }: NodeLoad): boolean =>
     group.volumes.some((name) => copyOn(tx, node, name).disk?.state === VolumeDisk_State.REPLICA);
   const preferences: readonly ((load: NodeLoad) => boolean)[] = [
-    (load) => whyNoRoom(tx, load, moversOf(tx, group, load.node)) === undefined,
+    ({ node }) => node.status.state === NodeStatus_State.READY,
     hasReplica,
     ({ node }) => !node.description.diskNearlyFull,
   ];
@@ -92,6 +92,12 @@ export function moversOf(tx: ReadTx, { members }: MoveGroup, node: NormalizedNod
     const status = { ...task.status, state: TaskState.ASSIGNED };
     return [{ ...task, spec, nodeId: node.id, desiredState: TaskState.RUNNING, status }];
   });
+}
+
+/** A node that has yet to report to a new leader is presumed to be up. */
+function presumedUp(node: NormalizedNode): NormalizedNode {
+  const isSilent = node.status.state === NodeStatus_State.UNKNOWN;
+  return isSilent ? { ...node, status: { ...node.status, state: NodeStatus_State.READY } } : node;
 }
 
 function whyConflicting(

@@ -16,12 +16,14 @@ import {
   PortConfig_PublishMode,
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isServing } from "../../../../proto/model/task/state.ts";
+import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { DrainChecks } from "../../../sim/drain-checks.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { MoveCluster } from "../../../support/move-cluster.ts";
+import { COPYING, MoveCluster } from "../../../support/move-cluster.ts";
 import { clientOf } from "../../../support/network-control.ts";
 import { runCommand } from "../../../support/run-command.ts";
 import { local, specOf } from "../../../support/volume-cluster.ts";
@@ -29,6 +31,7 @@ import { local, specOf } from "../../../support/volume-cluster.ts";
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];
 const RUNS = { numRuns: Number(process.env["TSSWARM_TEST_RUNS"] ?? 12), endOnFailure: true };
+const DRAIN_PLAN = { flag: "--plan", row: /^~ +(\S+) +\S+ -> (\S+)/gm };
 const TRAITS = ["stop-first", "address", "port", "one per node", "constraint", "volume", "all needed"] as const;
 
 interface Shape {
@@ -71,6 +74,7 @@ function specFor({ cpus, replicas, traits }: Shape, index: number): NormalizedSe
 function clusterOf({ shapes, late }: { shapes: readonly Shape[]; late: readonly string[] }): MoveCluster {
   const cluster = new MoveCluster();
   cluster.addNode("d");
+  cluster.changeNode("d", (node) => ({ ...node, description: { ...node.description, engineVersion: VERSION } }));
   cluster.createNetwork("net");
   for (const id of late) cluster.setAvailability(id, PAUSE);
   for (const [index, each] of shapes.entries()) cluster.createService(`id${9 - index}`, specFor(each, index));
@@ -131,13 +135,35 @@ test("a drain puts every task where its plan says, also after another drain", as
   );
   const property = fc.asyncProperty(layout, fc.tuple(drain, drain), async (start, drains) => {
     const cluster = clusterOf({ ...start, shapes: [...start.shapes, { replicas: 2, cpus: 2, traits: ["volume"] }] });
-    for (const words of drains)
-      await checkPlan(cluster, ["node", "drain", ...words.flat()], {
-        flag: "--plan",
-        row: /^~ +(\S+) +\S+ -> (\S+)/gm,
-      });
+    for (const words of drains) await checkPlan(cluster, ["node", "drain", ...words.flat()], DRAIN_PLAN);
   });
   await fc.assert(property, RUNS);
+});
+
+/** Nodes a, b and c each have a task, and d has room for one of them. */
+function crowded(traits: Shape["traits"]): MoveCluster {
+  const shapes = [["volume"] as const, traits, traits].map((each) => ({ replicas: 1, cpus: 5, traits: each }));
+  return clusterOf({ shapes, late: ["d"] });
+}
+
+for (const flags of [["--move-volumes"], ["--move-volumes", "--force"]])
+  test(`volumes that compete for room in a drain with ${flags.join(" ")} move as planned, whichever is slow`, async () => {
+    for (const slow of ["data0-1", "data1-1"]) {
+      const cluster = crowded(["volume"]);
+      const isBusy = (): boolean =>
+        cluster.view.volumeJobs.all().some((job) => job.volume !== slow && !isFinished(job));
+      cluster.jobFate = ({ volume }) => (volume === slow && isBusy() ? "hang" : undefined);
+      await checkPlan(cluster, ["node", "drain", "a", "b", ...flags], DRAIN_PLAN);
+      assert.equal(cluster.view.volumeMoves.all().filter(({ stoppedAtMs }) => stoppedAtMs > 0).length, 1);
+    }
+  });
+
+test("a move keeps its room on the target from another drain's task", () => {
+  const cluster = crowded([]);
+  cluster.reach(cluster.move("data0-1", "d"), COPYING);
+  cluster.setAvailability(cluster.first("id7").nodeId, DRAIN);
+  cluster.settle();
+  assert.deepEqual([hostsOf(cluster).get("s0.1"), hostsOf(cluster).size], ["host-d", 3]);
 });
 
 test("a forced drain places the successor of a task with a static address before that task exits", () => {
