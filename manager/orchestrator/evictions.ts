@@ -74,7 +74,9 @@ export class Evictions {
     const book = this.#book;
     const isReplica = isServing(task) && !isJob(service.spec);
     const isNeeded = isReplica && !canSpareTask(service.spec, tx.tasks.byService(service.id));
-    if (isNeeded || book === undefined || successorNode(tx, { book, task, now: run.now }) === undefined) {
+    const target = isNeeded || book === undefined ? undefined : successorNode(tx, { book, task, now: run.now });
+    // The target of a volume move takes its tasks even while drained.
+    if (target === undefined || target.node.id === task.nodeId) {
       if (isReplica) this.#waiting.add(task.id);
       return;
     }

@@ -16,14 +16,16 @@ import {
   PortConfig_PublishMode,
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
+import { VolumeMove } from "../../../../proto/gen/volume-moves.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isServing } from "../../../../proto/model/task/state.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { DrainChecks } from "../../../sim/drain-checks.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { COPYING, MoveCluster } from "../../../support/move-cluster.ts";
+import { COPYING, MoveCluster, STARTING } from "../../../support/move-cluster.ts";
 import { clientOf } from "../../../support/network-control.ts";
 import { runCommand } from "../../../support/run-command.ts";
 import { local, specOf } from "../../../support/volume-cluster.ts";
@@ -265,4 +267,19 @@ test("a job, or a task that has not started, leaves a drained node only if anoth
       cluster.settle();
       assert.deepEqual(isOnA(), [constraints.length > 0]);
     }
+});
+
+test("a task is not evicted from a drained node to which its volume's move would return it", () => {
+  const cluster = new MoveCluster();
+  cluster.fate = ({ status }) => status.state;
+  cluster.createService("s", specOf("s", [local("data")]));
+  cluster.settle();
+  const move = { id: "m", volumes: ["data"], services: ["s"], sourceNodeId: "a", targetNodeId: "a", committed: true };
+  cluster.commit((tx) =>
+    tx.volumeMoves.create(withMeta(VolumeMove.create({ ...move, phase: STARTING, phaseAtMs: cluster.nowMs }))),
+  );
+  const before = cluster.wanted("s");
+  for (const id of ["a", "b", "c"]) cluster.setAvailability(id, DRAIN);
+  for (let round = 0; round < 5; round += 1) cluster.run();
+  assert.deepEqual(cluster.wanted("s"), before);
 });
