@@ -23,7 +23,7 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
-import { isMisplaced } from "../volumes/misplaced.ts";
+import { isMisplaced, writesToRetiredCopy } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { staysInDrain } from "./drain.ts";
@@ -100,7 +100,8 @@ export class EnforcePass implements Pass {
       if (until !== Infinity) this.#wakes.set(id, until);
       return withdrawStandby(tx, old, run.limit) ? 1 : "full";
     }
-    const runsOn = mustLeave ? isHeldByData(tx, service, old) : isServing(old);
+    const runsOn =
+      (mustLeave ? isHeldByData(tx, service, old) : isServing(old)) && !writesToRetiredCopy(tx, service, old);
     if (runsOn) this.#held.add(id);
     if (runsOn && (!isServing(old) || slotOf(tx, old)?.outgoing?.id === id)) return 1;
     const { restarts, restartedAtMs } = old;

@@ -1,6 +1,7 @@
 // Detects a task that is on the wrong copy of a volume, because an operator chose another copy, forgot this one, or set
 // policy `wait` before the task could start without its data.
 
+import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -24,4 +25,13 @@ export function isMisplaced(tx: ReadTx, service: NormalizedService, task: Normal
   });
   // With policy `empty`, moving is pointless if the successor cannot reach the right copy either.
   return isWrong && (waitsForVolumes(tx, service) || obstacleFor(tx, service, task) === undefined);
+}
+
+/** Whether the task's writes are lost, because a newer copy is active. A restored state may be wrong about that. */
+export function writesToRetiredCopy(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  if (tx.nodes.get(task.nodeId)?.volumesUnreported === true) return false;
+  return usesOf(service, task).some(({ isOwner, name }) => {
+    const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));
+    return isOwner && here?.stale === true && here.disk?.state === VolumeDisk_State.RETIRED;
+  });
 }

@@ -8,7 +8,7 @@ import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isAdmitted } from "../admission.ts";
-import { copyId } from "../copies.ts";
+import { copyId, copyOn } from "../copies.ts";
 import { requirementsOf } from "../requirements.ts";
 import { nextTaskOf, usesOf } from "../uses.ts";
 
@@ -81,7 +81,11 @@ function membersOf(
     const bound = required.filter(({ copies }) => copies.some(({ nodeId }) => nodeId === source.id));
     // A volume without a home, such as a read-only one, goes with the slot's other volumes.
     const homeless = usesOf(service, next).filter(({ name }) => !required.some((each) => each.name === name));
-    const uses = [...inUse, ...bound, ...(inUse.length + bound.length > 0 ? homeless : [])];
+    // A task may still run on a copy that is no longer its home, and wait for its other volumes to follow.
+    const current = inUse.filter(
+      ({ name }) => !(copyOn(tx, source, name).stale && required.some((each) => each.name === name)),
+    );
+    const uses = [...current, ...bound, ...(inUse.length + bound.length > 0 ? homeless : [])];
     const names = [...new Set(uses.map(({ name }) => name))].filter(isHere);
     return names.length === 0 ? [] : [{ service, slot, names }];
   });

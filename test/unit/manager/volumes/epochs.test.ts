@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dropVolumeWork } from "../../../../manager/backup/restore-volumes.ts";
 import { forgetVolume } from "../../../../manager/control/volumes/forget.ts";
+import { startMove } from "../../../../manager/control/volumes/move.ts";
 import { copyOn } from "../../../../manager/volumes/copies.ts";
 import { type ActivateOptions, activateCopy } from "../../../../manager/volumes/epochs/activate.ts";
 import { operationOn } from "../../../../manager/volumes/epochs/busy.ts";
 import { createJob } from "../../../../manager/volumes/jobs.ts";
-import { RestoreHold } from "../../../../proto/gen/objects.ts";
-import { VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { RestoreHold, VolumeSupport } from "../../../../proto/gen/objects.ts";
+import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { RestoreWork } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
@@ -101,6 +102,39 @@ test("a previous home without a lineage is retired after weeks, even if its disk
   cluster.disks.set("a.data", disk);
   cluster.settle();
   assert.deepEqual(cluster.states("data"), ["a: retired", "b: active"]);
+});
+
+test("a task that returns on a retired copy is stopped, even if its successor has to wait", () => {
+  for (const availability of [NodeSpec_Availability.ACTIVE, NodeSpec_Availability.DRAIN]) {
+    const cluster = new EpochCluster();
+    cluster.start("db", [local("data"), local("logs")]);
+    cluster.lose("a");
+    cluster.changeNode("a", (node) => ({ ...node, spec: { ...node.spec, availability } }));
+    restoreOn(cluster, "b");
+    cluster.settle();
+    cluster.bringBack("a");
+    cluster.settle();
+    assert.deepEqual([cluster.states("data"), cluster.running("db")], [["a: retired", "b: active"], []]);
+    assert.match(cluster.reasonOf("db"), /volume logs is on host-a/);
+  }
+});
+
+test("a task's other volume can follow a new home while the task still runs on the stale copy", () => {
+  const cluster = new EpochCluster();
+  const { id } = cluster.start("db", [local("data"), local("logs")]);
+  cluster.setDisk("b.data", {});
+  cluster.settle();
+  cluster.use("data", "b");
+  cluster.settle();
+  assert.equal(cluster.first("db").id, id);
+  for (const node of ["a", "b"])
+    cluster.changeNode(node, (each) => ({
+      ...each,
+      description: { ...each.description, volumeSupport: VolumeSupport.create({ rsync: true }) },
+    }));
+  cluster.commit((tx) => startMove(tx, { name: "logs", nodeRef: "b", fromRef: "" }, "move"));
+  cluster.settle();
+  assert.deepEqual([cluster.view.volumeMoves.get("move")?.error, cluster.first("db").nodeId], ["", "b"]);
 });
 
 test("volumes that only share the name are not retired, and get no lineage in common", () => {
