@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { filesWith } from "./support/state-copy.ts";
+import { filesWith } from "../cluster/support/live-files.ts";
 
 const lab = await openTestLab({ name: "lock1", workers: 0 });
 const address = lab.address("m1");

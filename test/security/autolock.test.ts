@@ -6,11 +6,12 @@ import { after, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { copyFiles, filesWith } from "../cluster/support/live-files.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { Traffic } from "../cluster/support/traffic.ts";
 import { HEALTH_PATH, statusOf, untilServed, untilStatus } from "../http/support/route-probes.ts";
-import { filesWith, readState } from "./support/state-copy.ts";
+import { readState } from "./support/state-copy.ts";
 
 const lab = await openTestLab({ name: "lock", managers: 3, workers: 1 });
 const SECRET = "the-secret-7f3a9c";
@@ -52,10 +53,7 @@ async function unlock(node: string, key: string): Promise<void> {
 
 async function untilReady(node: string): Promise<void> {
   await eventually(async () => ((await lab.local(node).info({}, call())).error === "" ? true : undefined));
-  await eventually(async () => {
-    const { status } = await lab.control.getNode({ ref: node }, call());
-    return status?.state === NodeStatus_State.READY ? true : undefined;
-  });
+  await lab.until((view) => view.node(node)?.status.state === NodeStatus_State.READY || undefined);
 }
 
 async function untilNonePending(): Promise<void> {
@@ -67,7 +65,7 @@ async function untilNonePending(): Promise<void> {
 
 function copyOf(node: string, name: string): string {
   const dir = `${lab.scratch}/${name}`;
-  for (const part of ["node", "manager"]) cpSync(`${stateDir(node)}/${part}`, `${dir}/${part}`, { recursive: true });
+  for (const part of ["node", "manager"]) copyFiles({ from: `${stateDir(node)}/${part}`, to: `${dir}/${part}` });
   return dir;
 }
 
@@ -130,9 +128,9 @@ test("a locked manager shows as such, its router is unhealthy, and only tasks wi
   const health = { node: "m3", host: "moved.test", path: HEALTH_PATH };
   assert.match(await onM3(), /moved\./);
   assert.equal(await restart("m3"), "locked");
-  const { id } = await eventually(async () => {
-    const node = await lab.control.getNode({ ref: "m3" }, call());
-    return node.status?.state === NodeStatus_State.DOWN ? node : undefined;
+  const { id } = await lab.until((view) => {
+    const node = view.node("m3");
+    return node?.status.state === NodeStatus_State.DOWN ? node : undefined;
   });
   await eventually(async () => (await lab.untilRunning("moved", 4)).every(({ nodeId }) => nodeId !== id) || undefined);
   assert.match(await onM3(), /moved\./);

@@ -1,8 +1,9 @@
 // Requests to a lab's routers, and what their HAProxy keeps on disk.
 
-import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
+import { filesWith } from "../../cluster/support/live-files.ts";
 import type { TestLab } from "../../cluster/support/test-lab.ts";
 import { bound, eventually } from "../../cluster/support/timeouts.ts";
 
@@ -43,7 +44,5 @@ export function routerDir(lab: TestLab, node: string): string {
 }
 
 export function hasPrivateKey(directory: string): boolean {
-  if (!existsSync(directory)) return false;
-  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((each) => each.isFile());
-  return files.some(({ name, parentPath }) => readFileSync(join(parentPath, name)).includes("PRIVATE KEY"));
+  return existsSync(directory) && filesWith(directory, ["PRIVATE KEY"]).length > 0;
 }
