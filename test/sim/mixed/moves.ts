@@ -1,8 +1,10 @@
 // Moves volumes and cancels moves. Afterwards each volume must have one usable copy.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
+import { isEpochJob } from "../../../manager/volumes/epochs/jobs.ts";
 import { VolumeMove_Phase as Phase } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { hasFailed } from "../../../proto/model/volume/jobs.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
@@ -46,6 +48,7 @@ export function moves({ fail, fork, nodes, trace, writes }: World): Feature {
         if (phase === Phase.FAILED && error === "") fail(`move ${id} fails without a reason`);
       }
     },
+    isRetrying: (view) => view.volumeJobs.all().some((job) => isEpochJob(job) && hasFailed(job)),
     restProblem: (view) => {
       const active = view.volumeMoves.all().find(isMoveActive);
       if (active !== undefined) return `a move does not end: ${JSON.stringify(active)}`;

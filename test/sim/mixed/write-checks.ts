@@ -51,7 +51,7 @@ export class WriteChecks {
   }
 
   allow({ lastWrite, volume }: Contents): void {
-    this.#expected.set(volume, [...(this.#expected.get(volume) ?? []), lastWrite]);
+    this.#expected.set(volume, [...(this.#expected.get(volume) ?? [""]), lastWrite]);
   }
 
   started({ id, nodeId, serviceName }: Task, { lastWrite, volume }: Contents): void {
