@@ -56,9 +56,9 @@ export class Store implements ReplayTarget {
   /** Invariant: equals `#committed` plus the changes of every in-flight transaction, in order. */
   readonly #newest: Tables = new Tables();
   readonly #transactions: Transactions = new Transactions(this.#newest);
-  #version = 0;
   #changedAtMs: UnixMs = 0;
-  readonly #view: ReadTx;
+  /** The version is a plain field, because V8 turns an object literal with a getter into a slow dictionary. */
+  readonly #view = { ...this.#committed.reads, version: 0 };
   /** Oldest first. */
   #flights: InFlightTransaction[] = [];
   #inFlightBytes = 0;
@@ -71,7 +71,6 @@ export class Store implements ReplayTarget {
   constructor(options: StoreOptions) {
     this.#now = options.now;
     this.#features = options.features ?? features;
-    this.#view = this.#makeView();
   }
 
   /**
@@ -99,7 +98,7 @@ export class Store implements ReplayTarget {
 
   /** Index of the last committed transaction. */
   get version(): number {
-    return this.#version;
+    return this.#view.version;
   }
 
   /** The time of the last committed change by its leader's clock, or 0 if there is none. */
@@ -160,7 +159,7 @@ export class Store implements ReplayTarget {
    * with the current time, because the individual commits are unknown.
    */
   restore(snapshot: Uint8Array, index: number): void {
-    assert(index >= this.#version, "a restored state is never older than what was committed");
+    assert(index >= this.#view.version, "a restored state is never older than what was committed");
     this.#undoFrom(0);
     const gone = new Map(this.#rows().map((row) => [`${row.kind}/${row.object.id}`, row]));
     const events: StoreEvent[] = [];
@@ -186,7 +185,7 @@ export class Store implements ReplayTarget {
       const event = eventOf(kind, { old: object, object: undefined });
       if (event !== undefined) events.push(event);
     }
-    this.#version = index;
+    this.#view.version = index;
     this.#changedAtMs = newest.updatedAtMs;
     this.#recorder?.restored();
     if (events.length > 0) this.#publish(events, { index, atMs: this.#now() });
@@ -222,7 +221,7 @@ export class Store implements ReplayTarget {
     const transactions = this.#transactions;
     const atMs = this.#now();
     const tx = transactions.begin({
-      version: this.#version,
+      version: this.#view.version,
       atMs,
       levels: { features: this.#features, gate: this.#gate },
     });
@@ -310,8 +309,8 @@ export class Store implements ReplayTarget {
    */
   #settle(events: readonly StoreEvent[], entry: LoggedEntry): readonly StoreEvent[] {
     const { changes, index } = entry;
-    assert(index > this.#version, "the log is applied in order, each entry once");
-    this.#version = index;
+    assert(index > this.#view.version, "the log is applied in order, each entry once");
+    this.#view.version = index;
     if (events.length > 0) this.#changedAtMs = changes.atMs;
     const settled: StoreEvent[] = [];
     for (const event of events) {
@@ -366,16 +365,6 @@ export class Store implements ReplayTarget {
 
   #rows(): { readonly kind: Kind; readonly object: Objects[Kind] }[] {
     return KIND_NAMES.flatMap((kind) => this.#committed.rows[kind].all().map((object) => ({ kind, object })));
-  }
-
-  #makeView(): ReadTx {
-    const version = (): number => this.#version;
-    return {
-      ...this.#committed.reads,
-      get version(): number {
-        return version();
-      },
-    };
   }
 }
 

@@ -50,18 +50,15 @@ interface Beginning {
 export class Transactions {
   /**
    * The interface passed to transaction functions. It is built once, because that would be half the cost of a small
-   * transaction.
+   * transaction. Its counters are plain fields, because getters would make V8 store it as a slow dictionary.
    */
-  readonly tx: WriteTx;
+  readonly tx: { -readonly [K in keyof WriteTx]: WriteTx[K] };
   readonly #tables: Tables;
   #levels: Levels = { features, gate: OPEN_GATE };
-  #version = 0;
-  #atMs: UnixMs = 0;
   #steps: Step[] = [];
   /** By id, which is unique across kinds. Invariant: has exactly the ids in `#steps`. */
   #touched = new Map<string, Touched>();
   #bytes = 0;
-  #looks = 0;
   /** Caches the size of the object last passed to `fits`, which is usually written next. */
   #sized: { readonly object: object; readonly bytes: number } | undefined;
   #open = false;
@@ -74,12 +71,13 @@ export class Transactions {
   begin({ version, atMs, levels }: Beginning): WriteTx {
     assert(!this.#open, "a transaction is over before the next one begins");
     this.#levels = levels ?? { features, gate: OPEN_GATE };
-    this.#version = version;
-    this.#atMs = atMs;
+    this.tx.version = version;
+    this.tx.atMs = atMs;
     this.#steps = [];
     this.#touched = new Map();
+    this.tx.changeCount = 0;
     this.#bytes = 0;
-    this.#looks = 0;
+    this.tx.looks = 0;
     this.#sized = undefined;
     this.#open = true;
     return this.tx;
@@ -107,28 +105,14 @@ export class Transactions {
   }
 
   #buildTx(): WriteTx {
-    const now = {
-      version: () => this.#version,
-      atMs: () => this.#atMs,
-      changeCount: () => this.#touched.size,
-      looks: () => this.#looks,
-    };
     return {
       ...this.#writers(),
-      get version(): number {
-        return now.version();
-      },
-      get atMs(): UnixMs {
-        return now.atMs();
-      },
-      get changeCount(): number {
-        return now.changeCount();
-      },
-      get looks(): number {
-        return now.looks();
-      },
+      version: 0,
+      atMs: 0,
+      changeCount: 0,
+      looks: 0,
       looked: (count) => {
-        this.#looks += count;
+        this.tx.looks += count;
       },
       allows: (feature) => this.#allows(feature),
       require: (feature) => this.#require(feature),
@@ -206,7 +190,7 @@ export class Transactions {
         assert(object.id !== "", `a ${kind} has an id`);
         if (table.get(object.id) !== undefined)
           throw new SwarmError("AlreadyExists", `${kind} ${object.id} already exists`);
-        this.#write(kind, object, this.#stamped(this.#admitted(kind, object), this.#atMs));
+        this.#write(kind, object, this.#stamped(this.#admitted(kind, object), this.tx.atMs));
       },
       update: (object) => {
         const before = found(object.id);
@@ -237,7 +221,7 @@ export class Transactions {
   }
 
   #stamped<T extends Objects[Kind]>(object: T, createdAtMs: UnixMs): T {
-    return deepFreeze({ ...object, meta: { version: PENDING_VERSION, createdAtMs, updatedAtMs: this.#atMs } });
+    return deepFreeze({ ...object, meta: { version: PENDING_VERSION, createdAtMs, updatedAtMs: this.tx.atMs } });
   }
 
   /** `requested` is the object as the writer passed it. */
@@ -250,6 +234,7 @@ export class Transactions {
     const touched = this.#touched.get(id);
     this.#bytes += bytes - (touched?.bytes ?? 0);
     this.#touched.set(id, { steps: (touched?.steps ?? 0) + 1, bytes });
+    this.tx.changeCount = this.#touched.size;
   }
 
   #sizeOf(requested: object, object: object): number {
@@ -265,6 +250,7 @@ export class Transactions {
       this.#bytes += bytes - touched.bytes;
       if (touched.steps === 1) this.#touched.delete(step.id);
       else this.#touched.set(step.id, { steps: touched.steps - 1, bytes });
+      this.tx.changeCount = this.#touched.size;
     }
   }
 }

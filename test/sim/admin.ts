@@ -121,8 +121,10 @@ export class Admin {
 
   /** Returns the manager that claims leadership in the highest term. */
   leader(): Running | undefined {
-    const leaders = this.#options.machines.flatMap(({ running }) => (running?.leads === undefined ? [] : [running]));
-    return leaders.sort((a, b) => (b.leads ?? 0) - (a.leads ?? 0))[0];
+    let leader: Running | undefined;
+    for (const { running } of this.#options.machines)
+      if ((running?.leads ?? 0) > (leader?.leads ?? 0)) leader = running;
+    return leader;
   }
 
   /** Fixes, or starts to fix, the first difference from the desired membership. */

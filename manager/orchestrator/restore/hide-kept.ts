@@ -30,6 +30,6 @@ function withoutKept(tx: WriteTx): WriteTx {
     byNetwork: (id) => shown(tx.tasks.byNetwork(id)),
     bySlot: (slot) => shown(tx.tasks.bySlot(slot)),
   };
-  // Inherit instead of copying, because a transaction's counters are getters.
+  // Inherit instead of copying, because a transaction's counters keep changing.
   return Object.create(tx, { tasks: { value: tasks } }) as WriteTx;
 }
