@@ -8,6 +8,7 @@ import {
   type AssignmentsMessage,
 } from "../../proto/gen/dispatcher.ts";
 import { Task } from "../../proto/gen/objects.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 
@@ -61,7 +62,7 @@ export class AssignmentSet {
       const task = find(id);
       if (!this.#differs(id, task)) continue;
       const change = task !== undefined && this.#belongs(task) ? this.#update(task) : this.#remove(id);
-      bytes += AssignmentChange.encode(change).finish().byteLength;
+      bytes += encoded(AssignmentChange, change).byteLength;
       changes.push(change);
     }
     return changes.length === 0 ? null : this.#message(AssignmentsMessage_Type.INCREMENTAL, changes);
@@ -102,5 +103,5 @@ function sameForAgent(a: NormalizedTask, b: NormalizedTask): boolean {
 }
 
 function decided(task: NormalizedTask): Uint8Array {
-  return Task.encode({ ...task, meta: undefined, status: undefined }).finish();
+  return encoded(Task, { ...task, meta: undefined, status: undefined });
 }

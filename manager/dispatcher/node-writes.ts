@@ -2,6 +2,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
 import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
@@ -97,7 +98,7 @@ export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): W
     if (task?.nodeId !== nodeId || !supersedes(status, task.status)) return 0;
     const changed = withStatus(task, status, tx.atMs);
     tx.tasks.update(changed);
-    return Task.encode(changed).finish().byteLength;
+    return encoded(Task, changed).byteLength;
   };
 }
 
@@ -109,7 +110,7 @@ export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; r
     const status = { ...task.status, state: TaskState.ORPHANED, atMs: change.nowMs, message: change.message };
     const changed = { ...task, status };
     tx.tasks.update(changed);
-    return Task.encode(changed).finish().byteLength;
+    return encoded(Task, changed).byteLength;
   };
 }
 
@@ -120,10 +121,10 @@ function onNode(nodeId: string, change: (node: NormalizedNode, tx: WriteTx) => N
     const changed = change(node, tx);
     if (changed === node) return 0;
     tx.nodes.update(changed);
-    return Node.encode(changed).finish().byteLength;
+    return encoded(Node, changed).byteLength;
   };
 }
 
 function equalDescriptions(a: NodeDescription, b: NodeDescription): boolean {
-  return Buffer.compare(NodeDescription.encode(a).finish(), NodeDescription.encode(b).finish()) === 0;
+  return Buffer.compare(encoded(NodeDescription, a), encoded(NodeDescription, b)) === 0;
 }

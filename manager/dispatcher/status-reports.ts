@@ -5,6 +5,7 @@ import { parseIpRange } from "../../proto/base/ip.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../proto/gen/objects.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { PORTS_MAX } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
@@ -46,7 +47,7 @@ export function checkUpdates(
 /** Whether `status` should replace `before`. An earlier state never does. */
 export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
   if (status.state !== before.state) return status.state > before.state;
-  return Buffer.compare(TaskStatus.encode(status).finish(), TaskStatus.encode(before).finish()) !== 0;
+  return Buffer.compare(encoded(TaskStatus, status), encoded(TaskStatus, before)) !== 0;
 }
 
 export function checkStatus(status: TaskStatus): TaskStatus {

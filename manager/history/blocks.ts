@@ -9,6 +9,7 @@ import {
   type SegmentEntry,
   type SegmentSpan,
 } from "../../proto/gen/history-segments.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { type KindAndObject, messageOf, normalizeObject } from "../store/events.ts";
 import { decodeChanges } from "./brief.ts";
 import type { Detail } from "./types.ts";
@@ -23,13 +24,11 @@ export const BLOCK_BYTES_MAX = 4_194_304;
 /** Yields the blocks that start a segment. A final empty entries block marks the state as complete. */
 export function* stateBlocks(state: readonly KindAndObject[], span: SegmentSpan): Generator<SegmentBlock, void> {
   const empty = StoreChanges.create();
-  // Reuse one writer, because growing a new one costs as much as the encoding.
-  const writer = StoreChanges.encode(empty);
   let pieces: Uint8Array[] = [];
   let sizeBytes = 0;
   for (const [position, { kind, object }] of state.entries()) {
     const changes = [{ action: StoreChange_Action.CREATE, object: messageOf(kind, object) }];
-    const piece = StoreChanges.encode({ ...empty, changes }, writer).finish();
+    const piece = encoded(StoreChanges, { ...empty, changes });
     pieces.push(piece);
     sizeBytes += piece.length;
     if (sizeBytes < STATE_BLOCK_BYTES && position < state.length - 1) continue;
@@ -41,7 +40,7 @@ export function* stateBlocks(state: readonly KindAndObject[], span: SegmentSpan)
 }
 
 export function entriesBlock(entries: readonly SegmentEntry[], span: SegmentSpan): SegmentBlock {
-  return { span, packed: pack(SegmentEntries.encode({ entries }).finish()) };
+  return { span, packed: pack(encoded(SegmentEntries, { entries })) };
 }
 
 export function objectsOf(block: SegmentBlock, detail: Detail): readonly KindAndObject[] {

@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type Cluster, Task } from "../../proto/gen/objects.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { completionsOf, replicasOf } from "../../proto/model/service/mode.ts";
@@ -56,7 +57,7 @@ export function expiredTasks(
   let bytes = 0;
   // Go from newest to oldest: once a task does not fit, no older one does.
   for (const [rank, task] of [...ended.entries()].reverse()) {
-    bytes += Task.encode(task).finish().byteLength;
+    bytes += encoded(Task, task).byteLength;
     const tooOldAt = endedAt(task) + bounds.ageMaxMs;
     if (rank < over || bytes > share || tooOldAt <= now) forgotten.push(task);
     else if (next === null || tooOldAt < next) next = tooOldAt;

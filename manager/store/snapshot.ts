@@ -3,6 +3,7 @@
 
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { levelStamp, stripLevelStamp } from "../../proto/model/stored-changes.ts";
 import { type KindAndObject, messageOf, normalizeObject } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
@@ -71,7 +72,7 @@ function* pieces(
         action: StoreChange_Action.CREATE,
         object: messageOf(kind, value),
       }));
-      yield StoreChanges.encode({ changes, atMs: 0, needsLevel: 0 }).finish();
+      yield encoded(StoreChanges, { changes, atMs: 0, needsLevel: 0 });
     }
   }
 }

@@ -4,6 +4,7 @@
 
 import { SwarmError } from "../base/errors.ts";
 import { StoreChanges } from "../gen/control.ts";
+import { encoded } from "./encoded.ts";
 import { LEVEL, VERSION } from "./levels.ts";
 
 /**
@@ -20,7 +21,7 @@ export function levelStamp(needsLevel: number): Uint8Array {
 }
 
 export function encodeStored(changes: StoreChanges): Uint8Array {
-  const bytes = StoreChanges.encode(changes).finish();
+  const bytes = encoded(StoreChanges, changes);
   if (changes.needsLevel <= 1) return bytes;
   const stamp = levelStamp(changes.needsLevel);
   // Buffer.concat would return part of a shared 64 KiB pool, all of which the log would then keep in memory.

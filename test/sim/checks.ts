@@ -14,7 +14,7 @@ import {
 import { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
-import { encoded } from "../support/encoded.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { EventRecord } from "./event-record.ts";
 

@@ -12,9 +12,9 @@ import { aborted } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
 import { RaftMessage } from "../../proto/gen/raft.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { errorText, SwarmError } from "../../proto/base/errors.ts";
-import { encoded } from "../support/encoded.ts";
 import type { SimProcess } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 

@@ -1,8 +1,8 @@
 // An in-memory log. It either commits synchronously or holds proposals until the test commits or fails them.
 
 import { StoreChanges } from "../../proto/gen/control.ts";
+import { encoded } from "../../proto/model/encoded.ts";
 import type { ProposalResult, Proposer } from "../../manager/store/proposer.ts";
-import { encoded } from "./encoded.ts";
 
 interface Held {
   readonly changes: StoreChanges;

@@ -10,6 +10,7 @@ import {
   type VolumeJobStatus,
   VolumeJobStatus_State,
 } from "../../../proto/gen/volume-jobs.ts";
+import { encoded } from "../../../proto/model/encoded.ts";
 import { JOB_REPORTS_MAX, isFinished, limitedStatus } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { Store } from "../../store/store.ts";
@@ -75,5 +76,5 @@ function putStatus(tx: WriteTx, job: NormalizedVolumeJob, status: VolumeJobStatu
   const hasAdvanced = status.state !== job.status.state || status.doneBytes !== job.status.doneBytes;
   const changed = { ...job, status: hasAdvanced ? { ...status, changedAtMs: tx.atMs } : status };
   tx.volumeJobs.update(changed);
-  return VolumeJob.encode(changed).finish().byteLength;
+  return encoded(VolumeJob, changed).byteLength;
 }
