@@ -12,6 +12,14 @@ const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
 
 /** Spends memory to save CPU time. */
 const LARGE_HEAP = ["--min-semi-space-size=32", "--initial-old-space-size=1024", "--single-threaded-gc"];
+/** The mixed simulation runs much code and has no hot spots, so quick compilation pays more than thorough compilation. */
+const FLAT_PROFILE = [
+  "--no-turbofan",
+  "--invocation-count-for-maglev=150",
+  "--max-valid-polymorphic-map-count=10",
+  "--no-flush-bytecode",
+  "--external-memory-accounted-in-global-limit",
+];
 const UNTRACKED = new URL("./support/untracked-promises.ts", import.meta.url).href;
 /** For tests that run managers in their own process. */
 const IN_PROCESS = {
@@ -42,7 +50,8 @@ function tool(name: string, scope: ToolPart["scope"], command: string): ToolPart
 }
 
 function simulation(name: string, flags: string): ToolPart {
-  const command = ["node", ...LARGE_HEAP, "test/sim/main.ts", ...flags.split(" ")];
+  const tuning = flags.includes("--mixed") ? FLAT_PROFILE : [];
+  const command = ["node", ...LARGE_HEAP, ...tuning, "test/sim/main.ts", ...flags.split(" ")];
   return { name, scope: "rest", command, env: CACHED_CHILDREN, lane: "background" };
 }
 
