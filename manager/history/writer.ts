@@ -17,7 +17,6 @@ import type { Segments } from "./segments.ts";
 const BATCH_MS = 5_000;
 /** Larger than what the log replays at startup. */
 const WAITING_BYTES_MAX = 48 * 1_048_576;
-const NEVER = new AbortController().signal;
 
 export interface WriterOptions extends SegmentOptions {
   readonly clock: Clock;
@@ -28,6 +27,7 @@ export interface WriterOptions extends SegmentOptions {
 export class Writer {
   readonly #options: WriterOptions;
   readonly #turn = new Semaphore(1);
+  readonly #never = new AbortController().signal;
   readonly #begun = new Notifier();
   readonly #due = new Notifier();
   readonly #agingNow: () => UnixMs;
@@ -84,7 +84,7 @@ export class Writer {
         this.#bound();
         this.#begun.raise();
       }
-    }, NEVER);
+    }, this.#never);
   }
 
   /** Stores another manager's segment in place of the segments that it contains. Throws disk errors. */
@@ -98,12 +98,12 @@ export class Writer {
       segments.add(new Segment(this.#options, { file, span }));
       for (const segment of contained) await segments.remove(segment);
       await this.#expire();
-    }, NEVER);
+    }, this.#never);
   }
 
   /** Throws disk errors. */
   rewriteKeys(): Promise<void> {
-    return this.#turn.run(() => rewriteKeys(this.#options), NEVER);
+    return this.#turn.run(() => rewriteKeys(this.#options), this.#never);
   }
 
   /** Removes the oldest files to leave space for the log. Throws if that is not enough. */

@@ -1,6 +1,8 @@
 // One simulation run. A group forms, clients, agents and users use it under faults, and then the faults stop and the
 // cluster must settle. The same seed gives the same run, event by event.
 
+import { getEventListeners } from "node:events";
+import { LOCAL } from "../support/network-control.ts";
 import { startAgents, startClients, startUsers } from "./actors.ts";
 import { SimCluster, type SimulationOptions } from "./cluster.ts";
 import { runFinalChecks } from "./final-checks.ts";
@@ -46,6 +48,9 @@ async function run(cluster: SimCluster): Promise<Outcome> {
     fail(error);
   } finally {
     process.off("unhandledRejection", fail);
+    // Calls to killed managers never end, and their listeners on this shared signal would keep the whole run in memory.
+    for (const listener of getEventListeners(LOCAL.signal, "abort"))
+      LOCAL.signal.removeEventListener("abort", listener as () => void);
   }
   return {
     violation: cluster.checks.violation,
