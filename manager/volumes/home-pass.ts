@@ -16,7 +16,7 @@ import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
-import { isOutdated } from "./epochs/blocked.ts";
+import { isReplacedSince } from "./epochs/blocked.ts";
 import { followRejoined } from "./rejoined.ts";
 import { storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
@@ -111,7 +111,7 @@ function changesOf(
     task.volumes?.movesHome === true
       ? hasTakenOver(tx, task)
       : home === undefined && !copy.stale && isWanted && hasTakenOver(tx, task);
-  if (!becomesHome || isOutdated(tx, copy)) return [];
+  if (!becomesHome || isReplacedSince(tx, copy, task)) return [];
   return withHome(tx, { ...copy, hasData: true }, [service.spec.name]);
 }
 

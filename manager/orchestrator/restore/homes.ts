@@ -8,7 +8,7 @@ import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/sta
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
-import { isOutdated } from "../../volumes/epochs/blocked.ts";
+import { isReplacedSince } from "../../volumes/epochs/blocked.ts";
 import { hasStarted, usesOf } from "../../volumes/uses.ts";
 
 /**
@@ -24,7 +24,7 @@ export function followKeptTasks(tx: WriteTx, limit: number): boolean {
     const service = liveServiceNamed(tx, task.serviceName);
     const names = service === undefined || !tx.allows(VOLUME_HOMES) ? [] : lastWrittenBy(tx, task, { service, kept });
     const copies = (node === undefined ? [] : names.map((name) => copyOn(tx, node, name)))
-      .filter((copy) => !copy.shared && !isOutdated(tx, copy))
+      .filter((copy) => !copy.shared && !isReplacedSince(tx, copy, task))
       .flatMap((copy) => withHome(tx, { ...copy, hasData: true }, [task.serviceName]));
     const desiredState = wantsToRun(task.desiredState) ? task.desiredState : TaskState.REMOVE;
     const counted = { ...task, desiredState, volumes: task.volumes && { ...task.volumes, movesHome: false } };

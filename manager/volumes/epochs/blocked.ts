@@ -3,7 +3,7 @@
 
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
@@ -40,9 +40,21 @@ export function awaitsOperation(tx: ReadTx, copy: NormalizedVolumeCopy): boolean
   return diskStateOf(copy) === VolumeDisk_State.SEALED && operationOn(tx, copy.name)?.kind === "move";
 }
 
-/** Whether a newer copy is known to have replaced this one. No task's history makes it a home again. */
+/** Whether a newer copy is known to have replaced this one. */
 export function isOutdated(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
   return copy.retirement !== undefined || relativesOf(tx, copy).some((other) => epochOf(other) > epochOf(copy));
+}
+
+/** Whether the task's use of the copy cannot make it the home. A replaced copy has no lineage until it is retired. */
+export function isReplacedSince(
+  tx: ReadTx,
+  copy: NormalizedVolumeCopy,
+  { kept, serviceName }: NormalizedTask,
+): boolean {
+  if (isOutdated(tx, copy)) return true;
+  const home = tx.volumes.byName(copy.name).find(({ homeOf }) => homeOf.includes(serviceName));
+  if (kept === undefined || home === undefined || epochOf(home) <= epochOf(copy)) return false;
+  return diskStateOf(copy) === VolumeDisk_State.SEALED || kept.createdAtMs < epochOf(home) * 1_000;
 }
 
 /** The other copies of the same lineage. */

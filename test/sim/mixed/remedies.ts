@@ -8,7 +8,7 @@ import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
-import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import type { Feature, World } from "./feature.ts";
@@ -68,7 +68,10 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
       const sealed = view.volumes.all().find((copy) => isHome(copy) && copy.disk?.state === VolumeDisk_State.SEALED);
       const [first, second] = homesOf(view);
       if (sealed !== undefined) {
-        if (!isStateRestored) fail(`the home of volume ${sealed.name} stays sealed`);
+        const hasSuccessor = view.volumes
+          .byName(sealed.name)
+          .some((copy) => copy.disk?.state === VolumeDisk_State.ACTIVE && epochOf(copy) > epochOf(sealed));
+        if (!isStateRestored || hasSuccessor) fail(`the home of volume ${sealed.name} stays sealed`);
         trace(`use ${sealed.name} on ${sealed.nodeId}`);
         await control.useVolume({ name: sealed.name, nodeRef: sealed.nodeId, serviceRef: "", force: false }, LOCAL);
       } else if (first !== undefined && second !== undefined && first.nodeId !== second.nodeId) {

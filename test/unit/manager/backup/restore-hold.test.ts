@@ -18,6 +18,7 @@ import {
   NetworkAttachmentConfig,
   NodeSpec_Availability,
 } from "../../../../proto/gen/specs.ts";
+import { VolumeDisk, VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import {
   type NormalizedServiceSpec,
   type NormalizedTask,
@@ -322,6 +323,22 @@ test("a younger task that has ended does not take the home from a task that stil
   report(cluster, "c", []);
   report(cluster, "a", [before]);
   assert.deepEqual([live(cluster, "db"), cluster.copies("data")], [[before.id], ["a: db"]]);
+});
+
+test("a task takes the home from a copy with an epoch only if it is younger, and its own copy is not sealed", async () => {
+  const { ACTIVE, SEALED } = VolumeDisk_State;
+  for (const [state, laterMs, home] of [
+    [ACTIVE, 1_000, "b"],
+    [SEALED, 9_000, "b"],
+    [ACTIVE, 9_000, "c"],
+  ] as const) {
+    const { cluster, before } = await restoredDatabase();
+    const epoch = Math.floor(before.meta.createdAtMs / 1_000) + 5;
+    cluster.addCopy("data", "b", { disk: VolumeDisk.create({ lineage: "x", epoch }) });
+    cluster.addCopy("data", "c", { disk: VolumeDisk.create({ state }) });
+    for (const id of ["a", "b", "c"]) report(cluster, id, id === "c" ? ended(before, "young", laterMs) : []);
+    assert.equal(cluster.first("db").nodeId, home);
+  }
 });
 
 test("the home follows the task of a service that was created again under its name", async () => {
