@@ -56,6 +56,7 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
       const view = store.view();
       const active =
         restoreHoldOf(view) ??
+        view.nodes.all().find(({ id, volumesUnreported }) => volumesUnreported && nodes.has(id)) ??
         view.volumeRestores.all().find(({ phase }) => phase < VolumeRestore_Phase.COMPLETE) ??
         view.volumeMoves.all().find(isBeforeCommit) ??
         view.volumes.all().find(awaitsActivation);
