@@ -7,7 +7,7 @@ import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } fro
 import { isPaused, isRollback } from "../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { slotsOf } from "../orchestrator/slots.ts";
-import { makesSameTasks } from "../control/services/update-service.ts";
+import { makesSameTasks } from "../control/services/last-working.ts";
 import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";

@@ -2,18 +2,26 @@
 // rollback.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
+import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
-/** Returns the current spec if it has run or is the only one, otherwise the last spec that ran. */
+/** Returns the current spec if its tasks have run or it is the only one, otherwise the last spec that ran. */
 export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: UnixMs): NormalizedServiceSpec {
   const earlier = workingSpecOf(service);
-  return earlier === undefined || hasRun(tx, service, now) ? service.spec : earlier;
+  return earlier === undefined || makesSameTasks(earlier, service.spec) || hasRun(tx, service, now)
+    ? service.spec
+    : earlier;
+}
+
+export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
+  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports) && sameRouteTargets(a, b);
 }
 
 /** True if its update completed with a running task, or all placed tasks have it and ran for the monitor period. */

@@ -22,7 +22,7 @@ import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../bac
 import { withExistingFiles } from "../secrets/references.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { checkVolumeSizes } from "../validate/volume-sizes.ts";
-import { lastWorkingSpec } from "./last-working.ts";
+import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { omittedLogWarnings } from "./log-warnings.ts";
@@ -249,10 +249,6 @@ function statusWithoutRestart(
   if (!isPaused(status) || status.canary > 0) return status;
   const rules = isRollback(status) ? "rollback" : "update";
   return equalValues(before[rules], spec[rules]) ? status : resumed(status);
-}
-
-export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {
-  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports) && sameRouteTargets(a, b);
 }
 
 /**

@@ -14,6 +14,7 @@ import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
+import { lastWorkingSpec } from "../../control/services/last-working.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
@@ -84,23 +85,27 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
   const { user, view } = review;
   for (const measure of MEASURES) {
     const limit = user.spec.limits[measure.key];
-    if (limit === undefined || changes.every((change) => change.after === undefined || isReduction(change))) continue;
+    if (limit === undefined) continue;
+    const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
+    const useUndone = ({ before, restored }: SpecChange): number => Math.max(use(before), use(restored));
+    const growsBack = changes.some((change) => useUndone(change) > use(change.before));
+    if (!growsBack && changes.every((change) => change.after === undefined || isReduction(change))) continue;
     const stopping = stoppingUse(review, measure);
     if (stopping > limit)
       review.reject(
         `${measure.noun}: the user's tasks that are still stopping total ${measure.print(stopping)}, and the limit is ${measure.print(limit)}: try again when they have stopped`,
       );
-    const use = (spec: NormalizedServiceSpec | undefined): number => useOf(view, spec, measure);
     const useAfter = ({ after, extraTasks = 0, fallback }: SpecChange): number =>
       after === undefined
         ? 0
         : Math.max(use(after), use(fallback), use(fallback && { ...after, task: fallback.task })) +
           extraTasks * measure.perTask(after.task);
-    if (changes.every((change) => isReduction(change) || useAfter(change) <= use(change.before))) continue;
+    if (!growsBack && changes.every((change) => isReduction(change) || useAfter(change) <= use(change.before)))
+      continue;
     const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
     const others = sum([...currentUse(review, measure)].map(([name, amount]) => (changed.has(name) ? 0 : amount)));
     // A deploy can fail before it shrinks a service, so promises to shrink do not excuse a total that is over the limit.
-    const total = others + Math.max(sum(changes.map(useAfter)), sum(changes.map(({ before }) => use(before))));
+    const total = others + Math.max(sum(changes.map(useAfter)), sum(changes.map(useUndone)));
     if (total > limit)
       review.reject(
         `${measure.noun}: the user's stacks would total ${measure.print(total)}, and the limit is ${measure.print(limit)}`,
@@ -133,9 +138,11 @@ function currentUse(review: Review, measure: Measure): ReadonlyMap<string, numbe
     const extra = peakExtraTasks(service) * measure.perTask(spec.task);
     for (const each of [spec, specStillNeeded(service)]) raise(spec.name, useOf(view, each, measure) + extra);
   }
-  for (const { service, specBefore } of activeDeploymentSteps(view))
-    for (const spec of [service, specBefore])
+  for (const { meta, objectId, service, specBefore } of activeDeploymentSteps(view)) {
+    const old = service && view.services.get(objectId);
+    for (const spec of [service, specBefore ?? (old && lastWorkingSpec(view, old, meta.createdAtMs))])
       if (spec !== undefined && review.owns(spec)) raise(spec.name, useOf(view, normalizeServiceSpec(spec), measure));
+  }
   return uses;
 }
 

@@ -98,6 +98,35 @@ test("a deploy may move replicas between services, and holds its share until it 
   await bench.submit(stack(1, 3));
 });
 
+/** Service shop_web ran with 3 replicas, and now has none and this image. The stack gives it one. */
+async function scaledToZero(image: string): Promise<{ bench: Bench; stack: StackSpec }> {
+  const bench = await Bench.open();
+  await bench.create(service({}, {}, replicas(3)));
+  bench.fake.settle();
+  await bench.update(service({ image }, {}, replicas(0)));
+  bench.fake.settle();
+  bench.limit({ replicas: 2 });
+  const services = [{ ...StackService.create(), spec: service({ image: "web:3" }) }];
+  return { bench, stack: { ...StackSpec.create({ name: "shop" }), services } };
+}
+
+test("a deploy counts the version that its rollback would restore", async () => {
+  const { bench, stack } = await scaledToZero("web:2");
+  await assertDenied(bench.submit(stack), /would total 3/);
+  bench.limit({ replicas: 3 });
+  await bench.submit(stack);
+  await assertDenied(bench.create(named("shop_c", 1)), /would total 4/);
+});
+
+test("a failed deploy does not undo an earlier scaling to zero", async () => {
+  const { bench, stack } = await scaledToZero("web:1");
+  const { spec } = bench.service("shop_web");
+  bench.fake.fate = (task) => (task.spec.container.image === "web:3" ? TaskState.REJECTED : undefined);
+  await bench.submit(stack);
+  bench.finish();
+  assert.deepEqual(bench.service("shop_web").spec.mode, spec.mode);
+});
+
 test("a user who is excluded from managers gets a constraint, and cannot roll back to a spec without it", async () => {
   const bench = await Bench.open();
   for (const id of ["n1", "n2", "n3"])
