@@ -7,6 +7,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { recoveryOf } from "../../../proto/model/recovery.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
@@ -61,6 +62,11 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
         view.volumeMoves.all().find(isBeforeCommit) ??
         view.volumes.all().find(awaitsActivation);
       if (active !== undefined) throw preconditionError(`an operation does not end: ${JSON.stringify(active)}`);
+      // A recovery is not repeated on a node that was lost during the installation, and has returned without the copy.
+      if (recoveryOf(view)?.volumes.some(({ message }) => message.endsWith("stopped responding")) === true) {
+        trace("repeat the recovery");
+        await control.resumeRecovery({ skip: [] }, LOCAL);
+      }
       // A restored state retires no active copy without a lineage, because it could be an unrelated volume.
       for (const { disk, name, nodeId, retirement, stale } of isStateRestored ? view.volumes.all() : [])
         if (stale && retirement === undefined && disk?.state === VolumeDisk_State.ACTIVE && disk.lineage === "")
