@@ -118,7 +118,10 @@ async function attemptMove(database: DatabaseLab, phase: Phase, failure: Failure
   const move = await until((each) => each.phase >= Phase.COMPLETE);
   assert.equal(code, move.phase === Phase.COMPLETE ? 0 : 1, `${stdout}${stderr}${move.error}`);
   await machines.untilHealthy();
-  const expected = code === 0 || phase === Phase.STARTING ? target : source;
+  // A failed move is undone unless the target has activated its copy, and then the error must say so.
+  const isLate = phase === Phase.STARTING && stderr.includes(`the data now belongs on ${target}`);
+  const expected = code === 0 || isLate ? target : source;
+  assert.equal(move.committed, expected === target, `${stdout}${stderr}`);
   assert.equal((await database.task()).node, expected, `${stdout}${stderr}`);
   return isHit ? move.error || "moved" : undefined;
 }
