@@ -113,6 +113,7 @@ export const PARTS: readonly Part[] = [
     timeoutMinutes: 60,
     core: { "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations" },
     coreEnv: { ...CACHED_CHILDREN, TSSWARM_TEST_OPERATIONS: "4" },
+    alone: { "stateful/rabbitmq.test.ts": "three brokers take minutes to start on a busy host" },
   }),
   suite("volumes", {
     core: {
