@@ -14,7 +14,7 @@ import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
-import { VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
+import { GROUP_MOVES, VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
 import { CANCELLED_ERROR, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -23,6 +23,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, hostOf, isHome } from "../../volumes/copies.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { whyUnsupported } from "../../volumes/jobs.ts";
+import { whyNotTogether } from "../../volumes/moves/copy-jobs.ts";
 import { type MoveGroup, groupsOn } from "../../volumes/moves/group.ts";
 import { failMove, isReversible } from "../../volumes/moves/outcome.ts";
 import { arrivalOf } from "../../volumes/moves/readiness.ts";
@@ -45,7 +46,9 @@ export async function moveVolume(
   if (!request.dryRun) return { move: await deps.store.update((tx) => startMove(tx, request, newId(deps.random))) };
   const view = deps.store.view();
   if (arrivedOn(view, request) !== undefined) return { plan: { volumes: [] } };
-  return { plan: { volumes: await plannedVolumes(deps, [checked(view, request)], signal) } };
+  return {
+    plan: { volumes: await plannedVolumes(deps, [checked(view, request, deps.store.supports(GROUP_MOVES))], signal) },
+  };
 }
 
 /** A client can repeat its request: it gets the move in progress, or one that only waits for the tasks to run. */
@@ -67,7 +70,7 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
 function requestedMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
   const target = arrivedOn(tx, request);
   if (target === undefined) {
-    const { group, target: node } = checked(tx, request);
+    const { group, target: node } = checked(tx, request, tx.allows(GROUP_MOVES));
     return newMove(group, { id, now: tx.atMs, target: node });
   }
   const volumes = [request.name];
@@ -115,7 +118,11 @@ function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readon
   return moves.filter((move) => isMoveActive(move) && move.volumes.includes(name));
 }
 
-function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; readonly target: NormalizedNode } {
+function checked(
+  tx: ReadTx,
+  request: Request,
+  allowsGroups: boolean,
+): { readonly group: MoveGroup; readonly target: NormalizedNode } {
   const { name, nodeRef } = request;
   const target = findNode(tx, nodeRef);
   const source = sourceOf(tx, request);
@@ -128,7 +135,11 @@ function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; rea
         `volume ${each} is being moved to ${starting.targetHostname}: try again when that has finished`,
       );
   }
-  const reason = explainLost(tx, copyOn(tx, source, name)) ?? whyStuck(tx, group) ?? whyUnfit(tx, group, target);
+  const reason =
+    explainLost(tx, copyOn(tx, source, name)) ??
+    whyStuck(tx, group) ??
+    whyUnfit(tx, group, target) ??
+    whyNotTogether(group.volumes, allowsGroups);
   if (reason === undefined) return { group, target };
   throw preconditionError(`cannot move ${volumesText(group.volumes)} to ${nodeName(target)}: ${reason}`);
 }

@@ -31,13 +31,17 @@ export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: strin
   return index === 0 ? id : `${id}-${index}`;
 }
 
+const OLDER_MANAGER = "a manager older than 0.4.0 cannot move several volumes together";
+
 /** A leader of 0.3.0 gives all volumes the same staged copy, which must then never be used. */
 export function whyMixedUp(tx: WriteTx, move: NormalizedVolumeMove): string | undefined {
   if (move.volumes.length === 1) return undefined;
-  const reason = "a manager older than 0.4.0 cannot move several volumes together";
-  if (!tx.allows(GROUP_MOVES)) return `${reason}: upgrade every manager`;
   const isShared = tx.volumeJobs.byOwner(move.id).some((job) => stagedIdOf(job) !== stagedIdFor(move, job.volume));
-  return isShared ? `${reason}: start the move again` : undefined;
+  return isShared ? `${OLDER_MANAGER}: start the move again` : whyNotTogether(move.volumes, tx.allows(GROUP_MOVES));
+}
+
+export function whyNotTogether(volumes: readonly string[], allowsGroups: boolean): string | undefined {
+  return allowsGroups || volumes.length === 1 ? undefined : `${OLDER_MANAGER}: upgrade every manager`;
 }
 
 /** Returns the move with a new job for each volume. Its phase says whether they are final. */

@@ -50,13 +50,14 @@ test("a move of several volumes that an older leader has copied returns to the s
 
 test("while an older manager could take over, only single volumes move", () => {
   const [single, pair] = [started(["data"]), started(["data", "logs"])];
+  const id = pair.move("data", "b");
   for (const { proposer, store } of [single, pair])
     store.attach(proposer, { rejection: ({ level }) => (level > 3 ? "old" : undefined) });
   single.reach(single.move("data", "b"), COMPLETE);
   const task = pair.first("db");
-  const id = pair.move("data", "b");
   pair.jobFate = () => assert.fail("nothing is copied");
   pair.reach(id, FAILED);
   assert.match(pair.moveOf(id).error, /upgrade every manager/);
   assert.equal(pair.first("db").id, task.id);
+  assert.throws(() => pair.move("data", "b"), { code: "FailedPrecondition", message: /upgrade every manager/ });
 });
