@@ -64,12 +64,13 @@ function sourceOf(tx: ReadTx, task: NormalizedTask): string | undefined {
   })?.sourceNodeId;
 }
 
-/** Returns the home of the volume whose restore stopped the slot's task. */
+/** Returns the home of the volume whose restore stopped the slot's task. A slot that was added later has none. */
 function homeAfterRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0 || predecessorOf(tx, task) !== undefined) return undefined;
   const restore = task.spec.container.mounts
     .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
-    .find(({ meta, phaseAtMs, stop }) => stop && mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
+    .filter(({ phaseAtMs, stop }) => stop && tx.tasks.bySlot(task).some(({ meta }) => meta.createdAtMs <= phaseAtMs))
+    .find(({ meta, phaseAtMs }) => mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
   return restore && tx.volumes.byName(restore.volume).find(({ homeOf }) => homeOf.includes(task.serviceName))?.nodeId;
 }
 

@@ -8,17 +8,19 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { WriteTx } from "../../store/tx.ts";
+import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { isBeingBackedUp } from "./restore-download.ts";
 import { isReserved, unreservedNodes } from "./restore-reservations.ts";
 import { groupOf, tasksInTheWay } from "./restores.ts";
 
-/** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup. */
+/** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup or report. */
 export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
   const isClear = (restore: VolumeRestore): boolean =>
     restore.error === "" &&
     unreservedNodes(tx, restore).length === 0 &&
     isReserved(tx, restore) &&
-    !isBeingBackedUp(tx, restore);
+    !isBeingBackedUp(tx, restore) &&
+    whyWritersUnknown(tx) === undefined;
   return tx.volumeRestores
     .all()
     .filter((restore) => restore.stop && restore.phase === Phase.DOWNLOADING && groupOf(tx, restore).every(isClear))

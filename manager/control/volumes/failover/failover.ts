@@ -32,7 +32,8 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
   const { dryRun, force, name, nodeRef } = request;
   checkVolumeName(name);
   const unknown = whyWritersUnknown(tx);
-  if (unknown !== undefined) throw preconditionError(`${unknown}: try again when every node has reported or is down`);
+  if (unknown !== undefined)
+    throw preconditionError(`${unknown}: try again later, or stop the nodes that do not report`);
   const requested = nodeRef === "" ? undefined : findNode(tx, nodeRef);
   const first = findSource(tx, name, requested?.id);
   const sources = withCompanions(tx, first);

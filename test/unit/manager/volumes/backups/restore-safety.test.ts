@@ -205,6 +205,30 @@ for (const outcome of [Phase.COMPLETE, Phase.FAILED])
       assert.deepEqual([phases(cluster), cluster.running("db").map(({ nodeId }) => nodeId)], [[outcome], ["a"]]);
     });
 
+test("a replica that is added after a restore does not start on a drained node", async (t) => {
+  const cluster = await backedUp(t);
+  cluster.scale("db", 0);
+  await cluster.pass(1_000);
+  await cluster.ok("restore data --overwrite --stop -d");
+  cluster.setAvailability("a", NodeSpec_Availability.DRAIN);
+  await cluster.pass(1_000);
+  cluster.scale("db", 1);
+  await cluster.pass();
+  assert.deepEqual([phases(cluster), cluster.running("db").length], [[Phase.COMPLETE], 0]);
+});
+
+test("a task runs on while its restore waits for a node's volume report", async (t) => {
+  const cluster = await backedUp(t);
+  const { id } = cluster.first("db");
+  cluster.silent.add("b");
+  cluster.changeNode("b", (node) => ({ ...node, volumesUnreported: true }));
+  await cluster.ok("restore data --overwrite --stop -d");
+  assert.deepEqual([phases(cluster), cluster.running("db")[0]?.id], [[Phase.DOWNLOADING], id]);
+  cluster.changeNode("b", (node) => ({ ...node, volumesUnreported: false }));
+  await cluster.pass();
+  assert.deepEqual([phases(cluster), cluster.running("db").length], [[Phase.COMPLETE], 1]);
+});
+
 test("a task runs on while its restore waits for a backup", async (t) => {
   const cluster = await backedUp(t);
   const { id } = cluster.first("db");
