@@ -68,7 +68,9 @@ test("builds on loaded images and the stack's own, but on no other by tag, diges
   await buildAs("shop", `FROM ${BASE}\nLABEL a=1`, named("shop-base"));
   await buildAs("shop", "FROM shop-base\nLABEL b=1");
   const { digest } = await node.images.inspect("bank-api");
-  const refs = ["bank-api", "shop-tool", `shop-base@${digest}`, bank.id, bank.id.slice(7, 19)];
+  // A prefix of only digits would be a stage index.
+  const prefix = /(?<=:).{11,}?[a-f]/.exec(bank.id)?.[0] ?? assert.fail(bank.id);
+  const refs = ["bank-api", "shop-tool", `shop-base@${digest}`, bank.id, prefix];
   for (const ref of refs) {
     const denial = { code: "PermissionDenied", message: /without the grant image=/ };
     await assert.rejects(buildAs("shop", `FROM ${ref}`), denial, ref);
