@@ -18,7 +18,8 @@ const TRIES_MS = [400, 600, 1_000] as const;
 const RTT_MULTIPLIER = 4;
 const LARGE_MS_MIN = 100;
 const LARGE_MS_MAX = 600;
-const LARGE_TRIES = 2;
+/** The timeout once small packets get no timely reply either, because one of the two daemons is busy. */
+const STALLED_MS = 1_000;
 /** Extra small probes. The fastest one gives the latency. */
 const LATENCY_TRIES = 3;
 /** Sizes probed in parallel, and rounds of narrowing. Together they cover 65,535 bytes. */
@@ -136,13 +137,16 @@ async function passes(
   where: Where,
   { rttMs, bytes }: { readonly rttMs: number; readonly bytes: number },
 ): Promise<boolean> {
-  const timeoutMs = probeTimeoutMs(rttMs);
-  for (let tries = 0; tries < LARGE_TRIES; tries += 1) {
-    const answer = await asking.send({ ...where, bytes, timeoutMs });
-    if (answer.kind === "answered") return true;
-    if (answer.kind === "refused") return false;
-  }
-  return false;
+  const probe = { ...where, bytes, timeoutMs: probeTimeoutMs(rttMs) };
+  const first = await asking.send(probe);
+  if (first.kind !== "silent") return first.kind === "answered";
+  // Only a reply to a small packet shows that the loss is due to the size.
+  const [second, small] = await Promise.all([
+    asking.send(probe),
+    asking.send({ ...probe, bytes: bytesMin(where.address) }),
+  ]);
+  const isStalled = second.kind === "silent" && small.kind === "silent";
+  return (isStalled ? await asking.send({ ...probe, timeoutMs: STALLED_MS }) : second).kind === "answered";
 }
 
 export async function probeHost(addr: string, clock: Clock, signal: AbortSignal): Promise<HostProbe> {

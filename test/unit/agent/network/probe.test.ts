@@ -7,6 +7,7 @@ import { fc } from "../../../support/fast-check.ts";
 import { bytesMin, decodeProbe, encodeProbe, sizesBetween } from "../../../../agent/network/path/probe-packet.ts";
 import { type ProbeSender, largestPacketSize, probePath } from "../../../../agent/network/path/probe-path.ts";
 import { ProbeTarget } from "../../../../proto/gen/streams.ts";
+import { ManualClock } from "../../../support/manual-clock.ts";
 
 const TOKEN = Uint8Array.from({ length: 16 }, (_, at) => at);
 const OTHER = Uint8Array.from({ length: 16 }, () => 9);
@@ -91,4 +92,23 @@ test("explains why the kernel refused to send a packet", async () => {
   const direct: ProbeSender = { send: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
   const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
   assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);
+});
+
+test("a peer that stalls for a second is not mistaken for a low MTU, whenever it does", async () => {
+  for (const mtu of [1_400, 1_500])
+    for (let fromMs = 0; fromMs < 1_000; fromMs += 50) {
+      const clock = new ManualClock();
+      const stallMs = clock.monotonicMs() + fromMs;
+      const send: ProbeSender["send"] = ({ bytes, timeoutMs }) => {
+        const sinceMs = clock.monotonicMs() - stallMs;
+        const ms = sinceMs < 0 ? 1 : Math.max(1, 1_000 - sinceMs);
+        return new Promise((resolve) => {
+          if (bytes <= mtu && ms < timeoutMs) clock.after(ms, () => resolve({ kind: "answered", ms }));
+          else clock.after(timeoutMs, () => resolve({ kind: "silent" }));
+        });
+      };
+      const found = largestPacketSize({ send }, WHERE, { rttMs: 1, bytes: 1_500 });
+      await clock.advance(3_000);
+      assert.equal(await found, mtu, `from ${fromMs} ms`);
+    }
 });
