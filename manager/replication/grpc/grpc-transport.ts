@@ -127,9 +127,9 @@ export class GrpcTransport implements Transport {
     if (contact !== undefined) contact.atMs = this.#options.clock.monotonicMs();
   }
 
-  /** Reopens the streams with the current certificate. */
+  /** Reopens the streams with the current certificate. A gap during the handshake could cause an election. */
   reconnect(): void {
-    for (const stream of this.#peers.values()) stream.reconnect();
+    for (const [id, stream] of this.#peers) this.#peers.set(id, this.#open(stream.peer, stream));
   }
 
   close(): void {
@@ -138,11 +138,12 @@ export class GrpcTransport implements Transport {
     this.#peers.clear();
   }
 
-  #open(peer: Member): PeerStream {
+  #open(peer: Member, previous?: PeerStream): PeerStream {
     const { receiver, ...rest } = this.#options;
     return new PeerStream({
       ...rest,
       peer,
+      previous,
       onLost: () => this.#reportLost(peer.raftId),
       onRemoved: () => receiver.removed(),
       onProgram: (reported) => this.#programs.set(peer.raftId, releaseInfoOrFirst(reported)),

@@ -2,7 +2,7 @@
 // every second. If acknowledgements stop, it redials, because a broken connection can take much longer to detect.
 
 import type { Message } from "raft-ts";
-import { type ChildAbort, childSignal } from "../../../proto/base/abort.ts";
+import { childSignal } from "../../../proto/base/abort.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -50,11 +50,13 @@ export class PeerStream {
   readonly #outbox: Outbox = new Outbox();
   readonly #queued: Notifier = new Notifier();
   readonly #closing: AbortController = new AbortController();
-  #exchange: ChildAbort | undefined;
+  /** Carries the messages until the first attempt to connect has succeeded or failed. */
+  #previous: PeerStream | undefined;
   #isOpen = false;
   #hasLoggedFailure = false;
 
-  constructor(options: PeerStreamOptions) {
+  constructor({ previous, ...options }: PeerStreamOptions & { readonly previous: PeerStream | undefined }) {
+    this.#previous = previous;
     this.#options = options;
     this.peer = options.peer;
     void this.#run();
@@ -62,17 +64,19 @@ export class PeerStream {
 
   /** Returns false if the message was dropped. */
   send(message: Message): boolean {
+    if (this.#previous !== undefined) return this.#previous.send(message);
     if (!this.#isOpen || !this.#outbox.add(message)) return false;
     this.#queued.raise();
     return true;
   }
 
-  reconnect(): void {
-    this.#exchange?.abort(new SwarmError("Cancelled", "the stream is being reopened"));
+  close(): void {
+    this.#closing.abort(new SwarmError("Cancelled", "the stream was closed"));
   }
 
-  close(): void {
-    this.#closing.abort(new SwarmError("Cancelled", "the peer was removed"));
+  #closePrevious(): void {
+    this.#previous?.close();
+    this.#previous = undefined;
   }
 
   async #run(): Promise<void> {
@@ -81,6 +85,7 @@ export class PeerStream {
     const { signal } = this.#closing;
     while (!signal.aborted) {
       const [ended] = await Promise.allSettled([this.#open(signal, () => backoff.reset())]);
+      this.#closePrevious();
       this.#isOpen = false;
       this.#outbox.clear();
       const error: unknown = ended.status === "rejected" ? ended.reason : undefined;
@@ -97,7 +102,6 @@ export class PeerStream {
   async #open(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const { clock, dial, logger } = this.#options;
     const exchange = childSignal(signal);
-    this.#exchange = exchange;
     let channel: RpcChannel | undefined;
     let disarm = (): void => undefined;
     const expectAck = (): void => {
@@ -118,6 +122,7 @@ export class PeerStream {
         expectAck();
         if (this.#isOpen) continue;
         this.#options.onProgram(program);
+        this.#closePrevious();
         this.#isOpen = true;
         if (this.#hasLoggedFailure) logger.info("connected to a manager", { peer: this.peer.addr });
         this.#hasLoggedFailure = false;

@@ -30,6 +30,24 @@ test("messages arrive in order, with the sender's identity and address", async (
   });
 });
 
+test("messages flow while a stream reopens with a new certificate, and stop if that fails", async () => {
+  await withPair(async ({ a, b }) => {
+    a.transport?.setPeers([b.member]);
+    await untilConnected(a, b);
+    a.lost.length = 0;
+    a.transport?.reconnect();
+    a.transport?.reconnect();
+    await spinUntil(() => {
+      a.transport?.send([heartbeat(b.introductions.length)]);
+      return a.dials === 3 && b.got.some(({ commit }) => commit > 1);
+    });
+    assert.deepEqual(a.lost, []);
+    a.cannotDial = true;
+    a.transport?.reconnect();
+    await spinUntil(() => b.transport?.lastContactMs(1) === undefined);
+  });
+});
+
 test("reopens a stream when the peer returns, and reports lost messages", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
