@@ -31,6 +31,7 @@ const IN_PROCESS = {
 /** Each value of the variable selects other simulations. */
 const SEED = numberInEnv("TSSWARM_TEST_SEED") ?? 1;
 const NEW_SEEDS = 200;
+const UNDER_TRAFFIC = "three managers and steady traffic keep two CPUs busy";
 
 /** The tests in `test/NAME`, which run real containers or daemons. */
 function suite(name: string, options: Partial<FilesPart>): FilesPart {
@@ -128,6 +129,7 @@ export const PARTS: readonly Part[] = [
       "security/autolock.test.ts": "managers lock and are unlocked",
       "security/encryption.test.ts": "an encrypted network, with a packet capture",
     },
+    alone: { "security/ca-rotation.test.ts": UNDER_TRAFFIC, "security/autolock.test.ts": UNDER_TRAFFIC },
   }),
   suite("network", { core: { "network/topology-nat.test.ts": "nodes behind NAT" } }),
   suite("faults", {

@@ -31,12 +31,12 @@ export function parseArguments(args: readonly string[]): Request {
   const command: Command = new Command("npm test --")
     .argument("[part...]", `${known.join(", ")}, or: changed [BASE]`)
     .option("--without <part...>", "Parts to omit", [])
-    // Labs mostly wait, so there is one more than there are CPUs.
+    // With more jobs than CPUs, daemons miss their heartbeats.
     .option(
       "--jobs <number>",
       "Jobs to run side by side",
       (text) => wholeNumber("--jobs", text, 1),
-      availableParallelism() + 1,
+      availableParallelism(),
     )
     .option("--list", "Print the jobs without running them")
     .option("--resume", "With everything: skip the jobs that passed, even if files have changed since")
