@@ -89,14 +89,11 @@ export class Proposals {
     const reason = this.#options.rejection();
     const outcome: Submitted =
       reason === undefined ? this.#options.submit(this.#queue.map((each) => each.bytes)) : { kind: "dropped", reason };
-    const batch = this.#queue;
-    this.#queue = [];
     if (outcome.kind === "dropped") {
-      this.#release(batch);
-      const dropped = this.#dropped(outcome.reason);
-      for (const each of batch) each.resolve(dropped);
+      this.dropQueued(outcome.reason);
       return;
     }
+    const batch = this.#queue.splice(0);
     const { firstIndex, term } = outcome;
     const sinceMs = this.#options.clock.monotonicMs();
     for (const [offset, each] of batch.entries())
@@ -119,6 +116,22 @@ export class Proposals {
     head.onCommit(head.index, head.bytes);
     head.resolve({ kind: "committed", index: head.index });
     return true;
+  }
+
+  /**
+   * Called after each applied entry. Proposals outlast their leader's term, because the next leader may commit them. It
+   * has not if one of its own entries comes first.
+   */
+  applied({ term }: Entry): void {
+    if (term <= (this.#flights[0]?.term ?? term)) return;
+    this.#queue.unshift(...this.#flights.splice(0));
+    this.dropQueued("this manager lost leadership before a majority had stored it");
+  }
+
+  dropQueued(reason: string): void {
+    const queue = this.#queue.splice(0);
+    this.#release(queue);
+    for (const each of queue) each.resolve(this.#dropped(reason));
   }
 
   /** Reports appended proposals as ambiguous and queued ones as dropped. */

@@ -62,6 +62,7 @@ export class ReplicatedLog implements Proposer {
         },
         onApplied: (entry) => {
           options.target.reached?.(entry.index);
+          this.#proposals.applied(entry);
           this.#changes.applied(entry);
         },
         onSnapshot: ({ index, bytes }) => {
@@ -252,7 +253,7 @@ export class ReplicatedLog implements Proposer {
     const wasLeader = this.#leadTerm !== undefined;
     this.#leadTerm = leadTerm;
     if (!wasLeader) return;
-    this.#proposals.giveUp("this manager lost leadership before a majority had stored it");
+    this.#proposals.dropQueued("this manager is no longer the leader");
     this.#changes.leadershipLost();
     this.#loop.cancelSending();
   }

@@ -37,6 +37,8 @@ export interface LeaderProxyOptions<S extends Service> {
 const CONNECT_MS = 1_000;
 /** How long to keep waiting for a response after the called manager has lost leadership. */
 const LATE_ANSWER_MS = 1_000;
+/** The same for a call that cannot be repeated. A former leader that only stalled can still tell its outcome. */
+const LATE_OUTCOME_MS = 5_000;
 
 type Call = (input: unknown, options: CallOptions) => unknown;
 type Handler = (input: unknown, context: CallContext) => unknown;
@@ -133,7 +135,8 @@ class LeaderProxy<S extends Service> {
     const { context, member, request } = call;
     this.#options.checkPassed?.({ name, request }, member);
     const link = await this.#connect(member, context.signal);
-    const leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
+    const graceMs = this.#isRepeatable(name) ? LATE_ANSWER_MS : LATE_OUTCOME_MS;
+    const leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs });
     try {
       const timeoutMs = this.#options.slow?.test(name) === true ? LONG_TIMEOUT_MS : UNARY_TIMEOUT_MS;
       return await this.#client(name, link)(request, { signal: leads.signal, forwardedFor: context.caller, timeoutMs });

@@ -6,7 +6,7 @@ import type { StoreChanges } from "../../proto/gen/control.ts";
 export type ProposalResult =
   /** Durable at this index. The store applies the changes in index order, before anything else. */
   | { readonly kind: "committed"; readonly index: number }
-  /** It was never appended to a log. */
+  /** It can never become durable. */
   | { readonly kind: "dropped"; readonly reason: string }
   /** It may or may not become durable. Only the log can tell. */
   | { readonly kind: "ambiguous"; readonly reason: string };

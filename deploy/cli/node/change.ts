@@ -1,7 +1,5 @@
 // Updates a node based on its current state.
 
-import { isDeepStrictEqual } from "node:util";
-import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
@@ -33,23 +31,10 @@ export async function changeNode(
     const { id, meta, spec } = node;
     const request = { id, version: meta.version, spec: { ...spec, ...changed } };
     const warnings = warns ? await optionalWarnings(control.planNodeUpdate(request, { signal })) : [];
-    try {
-      await control.updateNode(
-        { ...request, ...(drainWith.length > 0 && { drainWith: { refs: [...drainWith] } }) },
-        { signal },
-      );
-    } catch (error) {
-      // A leader that steps down, as after one slow disk write, cannot tell whether the change was stored. The next can.
-      if (!isSwarmError(error, "Internal") || drainWith.length > 0 || includes(spec, changed)) throw error;
-      const stored = await control.getNode({ ref: id }, { signal }).catch(() => node);
-      if (!includes(normalizeNode(stored).spec, changed)) throw error;
-    }
+    await control.updateNode(
+      { ...request, ...(drainWith.length > 0 && { drainWith: { refs: [...drainWith] } }) },
+      { signal },
+    );
     return { node, isChanged: true, warnings };
   });
-}
-
-/** The leader decides the fields that are undefined. */
-function includes(spec: NodeSpec, changed: Partial<NodeSpec>): boolean {
-  const keys = Object.keys(changed) as readonly (keyof NodeSpec)[];
-  return keys.every((key) => changed[key] === undefined || isDeepStrictEqual(spec[key], changed[key]));
 }

@@ -269,13 +269,24 @@ test("a slow disk makes another member the leader", () =>
   withGroup({ members: 3, seed: 24 }, async (group) => {
     const former = group.lead();
     former.storage.delayMs = 2_000;
-    assert.equal(await group.write(former), "ambiguous");
+    assert.equal(await group.write(former), "committed");
     await group.until("another one leads", () => group.leader !== undefined && group.leader !== former);
     former.storage.delayMs = 0;
     assert.equal(await group.write(group.lead()), "committed");
     await group.until("all agree", () => converged(group));
     const counts = [...group.members.values()].map(({ store }) => store.view().services.all().length);
-    assert.deepEqual(counts, [2, 2, 2], "what was ambiguous was made");
+    assert.deepEqual(counts, [2, 2, 2]);
+  }));
+
+test("a deposed leader learns that its successor did not keep a proposal", () =>
+  withGroup({ members: 3, seed: 24 }, async (group) => {
+    const former = group.lead();
+    group.network.isolate(former.self.raftId, group.others(former.self.raftId));
+    group.clock.after(4_000, () => group.network.heal());
+    assert.equal(await group.write(former), "dropped");
+    assert.equal(await group.write(group.lead()), "committed");
+    await group.until("all agree", () => converged(group));
+    assert.equal(former.store.view().services.count(), 1);
   }));
 
 test("a failing disk ends the run with its error, and in-flight proposals are ambiguous", () =>

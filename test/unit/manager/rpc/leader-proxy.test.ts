@@ -124,13 +124,14 @@ test("Raft and dispatcher calls cannot be forwarded in a node's name", async () 
   await group.close();
 });
 
-function followerOf(client: object, clock: ManualClock): Handlers<typeof ControlService> {
+function followerOf(client: object, clock: ManualClock, electionAfterMs = 1e9): Handlers<typeof ControlService> {
   const leader = { raftId: 1, nodeId: "m1", addr: "10.0.0.1:2377" };
+  const electionAtMs = clock.now() + electionAfterMs;
   const log = {
     self: { ...leader, raftId: 2 },
-    subscribe: () => () => undefined,
+    subscribe: (listener: () => void) => clock.after(electionAfterMs, listener),
     members: () => [],
-    status: () => ({ role: "follower", term: 3, leader }),
+    status: () => ({ role: "follower", term: 3, leader: clock.now() < electionAtMs ? leader : undefined }),
   } as unknown as GroupLog;
   const link = { client: () => client, ready: () => Promise.resolve(), close: () => undefined };
   return leaderProxy({
@@ -144,6 +145,15 @@ function followerOf(client: object, clock: ManualClock): Handlers<typeof Control
     slow: /Backup/,
   });
 }
+
+test("a write waits for the answer of a leader that stalled through an election", async () => {
+  const clock = new ManualClock();
+  const createService = (_request: unknown, { signal }: CallOptions): Promise<string> =>
+    clock.sleep(5_000, signal).then(() => "created");
+  const created = followerOf({ createService }, clock, 1_000).createService({ spec: webSpec() }, LOCAL);
+  await clock.advance(6_000);
+  assert.equal(await created, "created");
+});
 
 test("only a slow call may take over a minute when it is forwarded", async () => {
   const limitOf = (_request: unknown, { timeoutMs }: CallOptions): Promise<unknown> => Promise.resolve(timeoutMs);
