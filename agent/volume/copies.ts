@@ -4,9 +4,9 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
-import { isExternal } from "./backends.ts";
+import { isExternal, kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
-import { checkMountable, isActivated, isSpare, isSupersededIn } from "./copy-rules.ts";
+import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy } from "./copy-rules.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
 import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
@@ -186,19 +186,11 @@ export class LocalCopies implements VolumeCopies {
     const retire = async (): Promise<void> => {
       const record = this.#catalog.get(name)?.record;
       if (record === undefined || copyOf(record).epoch >= work.epoch) return;
-      const { diverged, epoch, lineage, newerEpoch = 0, state } = copyOf(record);
+      const { lineage } = copyOf(record);
       checkCopyable(record);
       if (lineage !== "" && lineage !== work.lineage)
         throw preconditionError(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
-      const copy: CopyState = {
-        state: "retired",
-        lineage: work.lineage,
-        epoch,
-        // A copy that was never sealed accepted writes until now.
-        diverged: diverged === true || state === "active" || (state === "sealed" && work.diverged),
-        newerEpoch: Math.max(newerEpoch, work.epoch),
-      };
-      const volume = await this.#catalog.save({ ...record, copy });
+      const volume = await this.#catalog.save({ ...record, copy: retiredCopy(record, work) });
       // Otherwise the last container's exit does this.
       if (!this.#users.needsMounted(name)) await this.#finish(volume, "retire");
     };
@@ -246,7 +238,8 @@ export class LocalCopies implements VolumeCopies {
     await backend.detach(staged, signal);
     if (existing !== undefined) await (await backends.of(existing.record)).detach(existing, signal);
     await this.#forgetRemoval(name);
-    await this.#staging.install(staged, { ...staged.record, copy });
+    const unused = kindOf(staged.record) === "directory";
+    await this.#staging.install(staged, { ...staged.record, copy: { ...copy, unused } });
   }
 
   /** Reporting the removal of an earlier volume with this name would give up the new home. */

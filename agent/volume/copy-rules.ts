@@ -1,7 +1,7 @@
 // What the state of a copy allows: mounting, pruning, replacing and activating it.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { ActivateWork } from "../../proto/gen/volume-jobs.ts";
+import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 
@@ -45,6 +45,18 @@ export function isPrunable(record: VolumeRecord): boolean {
 export function isSupersededIn(record: VolumeRecord, lineage: string): boolean {
   const copy = copyOf(record);
   return isSpare(record) && copy.diverged !== true && lineage !== "" && copy.lineage === lineage;
+}
+
+export function retiredCopy(record: VolumeRecord, work: RetireWork): CopyState {
+  const { diverged = false, epoch, newerEpoch = 0, state, unused = false } = copyOf(record);
+  const mayHaveWrites = state === "active" && !unused;
+  return {
+    state: "retired",
+    lineage: work.lineage,
+    epoch,
+    diverged: diverged || mayHaveWrites || (work.diverged && !isSpare(record)),
+    newerEpoch: Math.max(newerEpoch, work.epoch),
+  };
 }
 
 /**

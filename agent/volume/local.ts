@@ -351,6 +351,7 @@ export class LocalVolumes {
     const { path, record } = volume;
     if (stack !== undefined) checkStack(record, stack);
     checkMountable(record);
+    if (record.copy?.unused === true) await this.#catalog.save({ ...record, copy: { ...record.copy, unused: false } });
     const backend = await this.#catalog.backends.of(record);
     await backend.mount(volume, signal);
     const mountpoint = await backend.mountFor?.(volume, containerId, signal);

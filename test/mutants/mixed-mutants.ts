@@ -17,7 +17,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
   mutant("never retires a copy that was replaced", {
     seed: 7,
     file: "volumes/epochs/epoch-pass.ts",
-    find: 'value && { $case: "retire", value }',
+    find: "retirementOf(tx, copy)",
     replace: "undefined",
   }),
   mutant("lets retention remove the newest backup", {

@@ -75,8 +75,8 @@ export class MoveCluster extends VolumeCluster {
   }
 
   /** Creates a volume with data on the node. */
-  addDisk(name: string, nodeId: string): void {
-    this.#put(`${nodeId}.${name}`, { state: ACTIVE, lineage: "", epoch: 0, written: this.#written.get(name) ?? 0 });
+  addDisk(name: string, nodeId: string, { epoch = 0, lineage = "" }: Partial<Disk> = {}): void {
+    this.#put(`${nodeId}.${name}`, { state: ACTIVE, lineage, epoch, written: this.#written.get(name) ?? 0 });
   }
 
   override step(): boolean {

@@ -105,6 +105,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "reported",
     "missing",
     "inConflict",
+    "undoneEpoch",
     "origin",
     "restoredFrom",
     "createdAtMs",

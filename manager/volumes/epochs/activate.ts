@@ -25,6 +25,7 @@ export interface ActivateOptions {
   readonly assigned?: Pick<VolumeActivation, "epoch" | "lineage">;
   /** Copies that this one replaces, besides the homes of `services`: the source of a move that no service uses. */
   readonly replaces?: readonly NormalizedVolumeCopy[];
+  readonly undoneEpoch?: number;
 }
 
 /**
@@ -57,7 +58,7 @@ export function activationWrites(
 function plan(
   tx: ReadTx,
   copy: NormalizedVolumeCopy,
-  { assigned, now, overwrite = false, replaces = [], services, stagedId = "" }: ActivateOptions,
+  { assigned, now, overwrite = false, replaces = [], services, stagedId = "", undoneEpoch }: ActivateOptions,
 ): { readonly activation: VolumeActivation; readonly copies: readonly NormalizedVolumeCopy[] } {
   const others = tx.volumes.byName(copy.name).filter(({ id }) => id !== copy.id);
   const previous = others.filter(
@@ -78,7 +79,7 @@ function plan(
   );
   const kept = stagedId === "" && tx.volumes.get(copy.id) !== undefined ? originFrom(copy) : {};
   const data = source === undefined ? (copy.stale ? withNewOrigin(copy, now) : kept) : originFrom(source);
-  const current = { ...copy, ...data, activation, retirement: undefined, hasData: true, missing: false };
+  const current = { ...copy, ...data, activation, undoneEpoch, retirement: undefined, hasData: true, missing: false };
   const { needs } = tx.volumeRestores.get(stagedId) ?? replaced[0] ?? copy;
   const home = withHome(tx, current, names).flatMap((each) => (each.id === copy.id ? [{ ...each, needs }] : []));
   const retired = replaced.map((other) => ({

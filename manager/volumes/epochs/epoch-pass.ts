@@ -6,7 +6,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk_State, type VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
+import { awaitsActivation, canBeRetired, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -16,6 +16,7 @@ import { isHome, putCopies } from "../copies.ts";
 import { relativesOf } from "./blocked.ts";
 import { followHighestEpoch } from "./follow.ts";
 import { epochJobsOf, isEpochJob, jobFor } from "./jobs.ts";
+import { wasUndone } from "./undo.ts";
 
 /** The delay before another attempt grows with the age of the decision, between these limits. */
 const RETRY_FIRST_MS = 2_000;
@@ -116,14 +117,10 @@ function isRetired(copy: NormalizedVolumeCopy, jobs: readonly NormalizedVolumeJo
   return !canBeRetired(copy) || epochOf(copy) >= retirement.epoch || (isDone && lineageOf(copy) !== "");
 }
 
-function canBeRetired(copy: NormalizedVolumeCopy): boolean {
-  return diskStateOf(copy) === VolumeDisk_State.ACTIVE || diskStateOf(copy) === VolumeDisk_State.SEALED;
-}
-
 function workFor(tx: ReadTx, copy: NormalizedVolumeCopy): Work | undefined {
   if (copy.activation !== undefined && awaitsActivation(copy)) return { $case: "activate", value: copy.activation };
   const value = copy.reported && !copy.missing && canBeRetired(copy) ? retirementOf(tx, copy) : undefined;
-  return value && { $case: "retire", value };
+  return value && { $case: "retire", value: { ...value, diverged: value.diverged && !wasUndone(tx, copy) } };
 }
 
 /** A retired copy may be overwritten, so none is retired before its successor is on disk. */

@@ -3,11 +3,12 @@
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
-import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
+import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { mountsAny } from "../moves/tasks.ts";
 import { activateCopy } from "./activate.ts";
+import { relativesOf } from "./blocked.ts";
 import { restoreOrActivationOn } from "./busy.ts";
 import { epochJobsOf } from "./jobs.ts";
 
@@ -47,8 +48,9 @@ export function undoActivation(
   { copy, previous }: { readonly copy: NormalizedVolumeCopy; readonly previous: NormalizedVolumeCopy | undefined },
 ): void {
   if (previous !== undefined && isIntact(tx, previous)) {
+    const options = { services: copy.homeOf, replaces: [copy], undoneEpoch: epochOf(copy), now: tx.atMs };
     // Its data is still current, so its backups continue their series.
-    activateCopy(tx, { ...previous, stale: false }, { services: copy.homeOf, replaces: [copy], now: tx.atMs });
+    activateCopy(tx, { ...previous, stale: false }, options);
     if (!copy.reported) tx.volumes.remove(copy.id);
     // A volume that only has the same name must not be retired.
     else if (copy.disk === undefined) tx.volumes.update({ ...copy, homeOf: [], activation: undefined, hasData: false });
@@ -59,4 +61,11 @@ export function undoActivation(
     if (isMissing) tx.volumes.update({ ...previous, ...missingHome, retirement: undefined });
     tx.volumes.update({ ...copy, homeOf: isMissing ? [] : copy.homeOf, activation: undefined });
   }
+}
+
+/** Whether the copy's activation was taken back by a copy that is still current. Only its node knows if it was used. */
+export function wasUndone(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  return relativesOf(tx, copy).some(
+    (other) => other.undoneEpoch === epochOf(copy) && !other.stale && isIntact(tx, other),
+  );
 }

@@ -14,7 +14,7 @@ import { commitMove, inPhase, isReversible } from "./outcome.ts";
 import { arrivalOf, indispensable, preparationError, stopLimitMs, unprepared } from "./readiness.ts";
 import { whyStuck } from "./source.ts";
 import { type MoveRun, type Step, countedFrom, failed, next, waitFor } from "./step.ts";
-import { whyUnfit } from "./target.ts";
+import { isLeftByMove, whyUnfit } from "./target.ts";
 import { tasksOnSource } from "./tasks.ts";
 import { awaitTurn } from "./turn.ts";
 
@@ -65,7 +65,7 @@ function whyChanged(tx: ReadTx, move: NormalizedVolumeMove, { source, volumes }:
   return changed && `volume ${changed} on ${move.sourceHostname} was removed, given up or replaced meanwhile`;
 }
 
-function copying(tx: WriteTx, { group, move }: Checked, run: MoveRun): Step {
+function copying(tx: WriteTx, { group, move, target }: Checked, run: MoveRun): Step {
   const { newId, now } = run;
   const round = move.phase === COPYING ? awaitRound(tx, move, run) : undefined;
   if (round !== undefined) return round;
@@ -80,7 +80,9 @@ function copying(tx: WriteTx, { group, move }: Checked, run: MoveRun): Step {
       { what: pending.what, from: Math.max(from, countedFrom(pending.changedAtMs, run)), limitMs: TASKS_MAX_MS },
       run,
     );
-  const needed = move.phase === COPYING ? indispensable(tx, group) : undefined;
+  const left = move.volumes.find((name) => isLeftByMove(tx, copyOn(tx, target, name)));
+  const retirement = left && `${move.targetHostname} to retire its earlier copy of volume ${left}`;
+  const needed = move.phase === COPYING ? indispensable(tx, group) : retirement;
   if (needed !== undefined) return waitFor(move, { what: needed, from, limitMs: TASKS_MAX_MS }, run);
   const isBehind =
     now - move.phaseAtMs > LONG_ROUND_MS && move.rounds < ROUNDS_MAX && tasksOnSource(tx, move).length > 0;

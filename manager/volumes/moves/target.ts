@@ -5,9 +5,10 @@ import { shortList } from "../../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
-import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { canBeRetired, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit, isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { chooseAmong } from "../../placement/choose.ts";
 import { LoadBook } from "../../placement/load-book.ts";
@@ -15,6 +16,7 @@ import { NodeLoad } from "../../placement/node-load.ts";
 import { placementRequestOf } from "../../placement/request.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
+import { wasUndone } from "../epochs/undo.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { nodesOf } from "../obstacle.ts";
 import { ruleOf, whyExcluded, whyUnavailable } from "../placement/rule.ts";
@@ -107,10 +109,19 @@ function whyConflicting(
 ): string | undefined {
   const there = tx.volumes.get(copyId({ name, nodeId: node.id }));
   if (there === undefined || !(there.hasData || there.shared || isHome(there))) return undefined;
-  const { disk } = there;
-  const isOutdated = disk?.state === VolumeDisk_State.RETIRED || disk?.state === VolumeDisk_State.REPLICA;
-  if (isOutdated && !isHome(there) && disk.lineage === copyOn(tx, source, name).disk?.lineage) return undefined;
-  return `node ${nodeName(node)} already has another volume ${name}: remove it there with "tsswarm volume rm ${name}" if it is not needed`;
+  const own = copyOn(tx, source, name);
+  const remedy = `remove it there with "tsswarm volume rm ${name}" if it is not needed`;
+  const isOutdated = !isHome(there) && (!canBeRetired(there) || isLeftByMove(tx, there));
+  if (!isOutdated || (there.retirement ?? there.disk)?.lineage !== lineageOf(own))
+    return `node ${nodeName(node)} already has another volume ${name}: ${remedy}`;
+  // A volume with a size keeps such changes in a snapshot.
+  if (there.disk?.diverged !== true || engineOf(own) === "btrfs") return undefined;
+  return `volume ${name} on ${nodeName(node)} may have changes that the current copy lacks: ${remedy}`;
+}
+
+/** Whether it is the source of a move or the target of an undone one, and its node has yet to retire it. */
+export function isLeftByMove(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  return copy.reported && canBeRetired(copy) && (copy.retirement?.diverged === false || wasUndone(tx, copy));
 }
 
 function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): string | undefined {

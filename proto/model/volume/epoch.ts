@@ -9,6 +9,10 @@ export function diskStateOf({ disk }: Copy): VolumeDisk_State {
   return disk?.state ?? VolumeDisk_State.ACTIVE;
 }
 
+export function canBeRetired(copy: Copy): boolean {
+  return diskStateOf(copy) === VolumeDisk_State.ACTIVE || diskStateOf(copy) === VolumeDisk_State.SEALED;
+}
+
 /** Whether the leader has made this copy the current one, and its node has not confirmed that yet. */
 export function awaitsActivation({ activation, disk }: Copy): boolean {
   return activation !== undefined && (disk?.epoch ?? 0) < activation.epoch;

@@ -25,6 +25,14 @@ export const GROUP_MOVES: Feature = {
   otherwise: "leave out at first",
 };
 
+/** An older manager drops it, and retires the target's copy as diverged. */
+const UNDONE_MOVES: Feature = {
+  level: 4,
+  what: "recording an undone move",
+  fields: ["Volume.undoneEpoch?"],
+  otherwise: "store",
+};
+
 /** An older manager drops it, and the leader derives it again for the volumes that are in use. */
 export const VOLUME_PLACEMENT: Feature = {
   level: 4,
@@ -165,6 +173,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   SFTP,
   VOLUME_JOBS,
   GROUP_MOVES,
+  UNDONE_MOVES,
   GUARDED_RESTORES,
   RESTORE_OPTIONS,
   VOLUME_PLACEMENT,

@@ -1,7 +1,7 @@
 // The volumes on a simulated worker's disk, and what each kind of job does to them.
 
 import assert from "node:assert/strict";
-import { diskOf, isActivated, isSpare, isSupersededIn } from "../../../agent/volume/copy-rules.ts";
+import { diskOf, isActivated, isSpare, isSupersededIn, retiredCopy } from "../../../agent/volume/copy-rules.ts";
 import { type VolumeRecord, copyOf } from "../../../agent/volume/record.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
@@ -49,7 +49,7 @@ export class NodeCopies {
       const { dataId, lastWrite, name: volume } = copy;
       this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
       this.#world.writes?.started(task, { volume, lastWrite });
-      this.#copies.set(volume, { ...copy, lastWrite: task.id });
+      this.#copies.set(volume, { ...copy, copy: { ...copyOf(copy), unused: false }, lastWrite: task.id });
     }
     return true;
   }
@@ -124,7 +124,8 @@ export class NodeCopies {
       this.#world.checks.promoted(name);
       this.#world.writes?.promoted({ volume: name, lastWrite: record.lastWrite });
     }
-    this.#copies.set(name, { ...record, copy: { state: "active", lineage: work.lineage, epoch: work.epoch } });
+    const unused = work.stagedId !== "" && !("size" in record.options);
+    this.#copies.set(name, { ...record, copy: { state: "active", lineage: work.lineage, epoch: work.epoch, unused } });
   }
 
   #install(name: string, work: ActivateWork): Copy {
@@ -151,14 +152,8 @@ export class NodeCopies {
   #retire(name: string, work: RetireWork): void {
     const record = this.#copies.get(name);
     if (record === undefined || copyOf(record).epoch >= work.epoch) return;
-    const { epoch, lineage, state, ...old } = copyOf(record);
-    if (!["", work.lineage].includes(lineage)) throw preconditionError("the copy is unrelated");
-    const diverged = old.diverged === true || state === "active" || (state === "sealed" && work.diverged);
-    const newerEpoch = Math.max(old.newerEpoch ?? 0, work.epoch);
-    this.#copies.set(name, {
-      ...record,
-      copy: { state: "retired", lineage: work.lineage, epoch, newerEpoch, diverged },
-    });
+    if (!["", work.lineage].includes(copyOf(record).lineage)) throw preconditionError("the copy is unrelated");
+    this.#copies.set(name, { ...record, copy: retiredCopy(record, work) });
   }
 
   #newCopy(values: Pick<Copy, "dataId" | "lastWrite" | "name" | "options">): Copy {

@@ -210,6 +210,20 @@ test("a copy that was retired while active, or by a failover, has diverged and i
   }
 });
 
+test("the copy of an undone move can be replaced, unless a container mounted it", async (t) => {
+  for (const history of ["undone", "mounted", "given up"]) {
+    const node = await open(t);
+    await node.stage("s1");
+    await node.activate({ epoch: 5, stagedId: "s1" });
+    if (history === "mounted") await node.hold("c1").then(() => node.volumes.forget("c1", signal));
+    await node.restart();
+    await node.retire({ epoch: 6, diverged: history === "given up" });
+    await node.stage("s2");
+    const replaced = node.activate({ epoch: 7, stagedId: "s2" });
+    await (history === "undone" ? replaced : assert.rejects(replaced, /data of its own/));
+  }
+});
+
 test("installing a copy drops the unreported removal of its predecessor", async (t) => {
   const node = await open(t);
   await node.create();

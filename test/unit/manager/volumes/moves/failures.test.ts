@@ -316,3 +316,42 @@ for (const [error, cause] of Object.entries(BEFORE_ACTIVATION))
     cluster.settle();
     assert.equal(cluster.first("db").nodeId, "b");
   });
+
+test("a move waits for its target to retire the copy that an earlier move left, which has not diverged", () => {
+  for (const [earlier, target] of [
+    ["undone", "b"],
+    ["complete", "a"],
+  ] as const) {
+    const cluster = database();
+    cluster.jobFate = ({ work }) => (work?.$case === "retire" ? "hang" : undefined);
+    cluster.reach(cluster.move("data", "b"), STARTING);
+    const { epoch, lineage } = defined(cluster.view.volumes.get("b.data")?.activation, "the activation");
+    if (earlier === "undone") cluster.lose("b");
+    cluster.settle();
+    if (earlier === "undone") {
+      cluster.bringBack("b");
+      cluster.addDisk("data", "b", { epoch, lineage });
+    }
+    cluster.newLeader();
+    const id = cluster.move("data", target);
+    while (cluster.run() || cluster.step());
+    assert.equal(cluster.moveOf(id).waiting, `host-${target} to retire its earlier copy of volume data`);
+    assert.deepEqual(
+      cluster.view.volumeJobs.all().map(({ work }) => work?.$case === "retire" && !work.value.diverged),
+      [true],
+    );
+    cluster.jobFate = () => undefined;
+    cluster.settle();
+    assert.equal(cluster.first("db").nodeId, target);
+  }
+});
+
+test("a move to a node whose copy has diverged is rejected at once", () => {
+  const cluster = database();
+  cluster.reach(cluster.move("data", "b"), COMPLETE);
+  const { lineage } = defined(cluster.disks.get("b.data"), "the home");
+  cluster.addCopy("data", "c", {
+    disk: VolumeDisk.create({ state: VolumeDisk_State.RETIRED, lineage, diverged: true }),
+  });
+  assert.throws(() => cluster.move("data", "c"), /on host-c may have changes that the current copy lacks/);
+});
