@@ -1,6 +1,7 @@
 // Batches many small writes from agents into one transaction. Each caller's promise resolves when its own writes are
 // durable.
 
+import { abortable } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -59,7 +60,8 @@ export class BatchWriter {
       for (;;) {
         while (this.#waiting.length === 0) await this.#notice.wait(signal);
         await this.#window.turn(signal);
-        await this.#flush();
+        signal.throwIfAborted();
+        await this.#flush(signal);
       }
     } finally {
       const stopped = new SwarmError("Unavailable", "the manager is stopping");
@@ -68,11 +70,11 @@ export class BatchWriter {
     }
   }
 
-  async #flush(): Promise<void> {
+  async #flush(signal: AbortSignal): Promise<void> {
     let taken = 0;
     let failure: { readonly error: unknown } | undefined;
     try {
-      await this.#store.update((tx) => {
+      const updated = this.#store.update((tx) => {
         taken = 0;
         let changes = 0;
         for (let bytes = 0; taken < this.#waiting.length; taken += 1) {
@@ -82,6 +84,8 @@ export class BatchWriter {
           changes += written > 0 ? 1 : 0;
         }
       });
+      // Agents must not stay with a deposed leader while it waits for the outcome.
+      await abortable(updated, signal);
     } catch (error) {
       if (error instanceof AssertionError) throw error;
       failure = { error };

@@ -87,6 +87,7 @@ export class RoleManager {
   }
 
   async #act(action: RoleAction, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
     const { log, logger } = this.#options;
     const { nodeId } = action;
     switch (action.kind) {
