@@ -11,6 +11,7 @@ import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { type UpdatePlan, currentPlan, isRollback, probationText } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
+import { exclusiveMounts, isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { earlier } from "../../pass.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
@@ -114,6 +115,8 @@ export function updateViewOf(
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
     view.outdated = view.outdated.filter((slot) => slot !== slots[0]).reverse();
+  // Scaling down keeps the lowest slots of such a service, so those must be the spared ones.
+  else if (exclusiveMounts(service.spec).some(isPerSlot)) view.outdated.reverse();
   view.outdated = view.outdated
     .map((slot) => ({ slot, priority: updatePriority(tx, slot, service) }))
     .sort((a, b) => a.priority - b.priority)

@@ -7,6 +7,8 @@ import { reasonOf } from "../../../../manager/control/why/why.ts";
 import { progressText } from "../../../../manager/users/view/text.ts";
 import { NodeStatus_State, UpdateStatus, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import {
+  Mount,
+  Mount_Type,
   NodeSpec_Availability,
   ServiceSpec,
   type UpdateConfig,
@@ -22,12 +24,12 @@ const NODES = ["n1", "n2"];
 const ORDERS = [UpdateConfig_Order.STOP_FIRST, UpdateConfig_Order.START_FIRST];
 
 /** Runs the image "old". The image "crash" exits after two seconds. */
-function web(replicas: number | "global", update: Partial<UpdateConfig> = {}): FakeCluster {
+function web(replicas: number | "global", update: Partial<UpdateConfig> = {}, mounts: Mount[] = []): FakeCluster {
   const fake = new FakeCluster();
   for (const id of NODES) fake.addNode(id);
   const mode: ServiceSpec["mode"] =
     replicas === "global" ? { $case: "global", value: {} } : { $case: "replicated", value: { replicas } };
-  const spec = ServiceSpec.create({ name: "web", update, task: { container: { image: "old" } } });
+  const spec = ServiceSpec.create({ name: "web", update, task: { container: { image: "old", mounts } } });
   fake.createService("s1", normalizeServiceSpec({ ...spec, mode }));
   fake.fate = ({ runningAtMs, spec: { container }, status }) =>
     container.image.startsWith("crash") && status.state === TaskState.RUNNING && fake.nowMs - runningAtMs >= 2_000
@@ -167,6 +169,29 @@ test("scaling down removes the unproven tasks first", () => {
   fake.updateService("s1", (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 2 } } }));
   play(fake, 8);
   assert.deepEqual(outcome(fake), [PAUSED, 1]);
+});
+
+test("scaling down a service with per-slot volumes leaves spared tasks, with the update or after it", () => {
+  for (const seconds of [undefined, 1, 8]) {
+    const fake = web(4, {}, [
+      Mount.create({ type: Mount_Type.VOLUME, source: "data-{{.Task.Slot}}", target: "/data" }),
+    ]);
+    release(fake, "crash", seconds ?? -1);
+    fake.updateService("s1", (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 2 } } }));
+    play(fake, 8);
+    assert.deepEqual(outcome(fake), [PAUSED, seconds === 8 ? 2 : 1], `after ${seconds} seconds`);
+  }
+});
+
+test("a failure ratio takes more than half only until it is exceeded", () => {
+  for (const [maxFailureRatio, left] of [
+    [0.4, 3],
+    [0.5, 2],
+  ] as const) {
+    const fake = web(6, { maxFailureRatio });
+    release(fake, "crash", 12);
+    assert.deepEqual(outcome(fake), [PAUSED, left]);
+  }
 });
 
 test("a rollback and a large canary say why they wait", () => {
