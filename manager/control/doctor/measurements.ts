@@ -99,16 +99,18 @@ function pathOf(from: MeasuredNode, to: MeasuredNode): MeasuredPath | undefined 
   const hasTunnel = from.ready?.tunnelAddr !== "" && to.ready?.tunnelAddr !== "";
   const hasWireguard = probe !== undefined && from.ready?.wireguard !== undefined && to.ready?.wireguard !== undefined;
   const tunnelAnswers = probe?.tunnelRttUs !== undefined;
+  // A node that died during the run dropped packets of every size.
+  const sizes = to.heard === undefined ? undefined : probe;
   return {
     from,
     to,
     direct: heard?.direct === true || probe?.rttUs !== undefined,
     tunnel: hasTunnel ? heard?.tunnel === true || tunnelAnswers : undefined,
-    tunnelFull: tunnelAnswers ? probe.tunnelFull : undefined,
+    tunnelFull: tunnelAnswers ? sizes?.tunnelFull : undefined,
     wireguard: hasWireguard ? probe.wireguardFull !== undefined : undefined,
-    wireguardFull: probe?.wireguardFull,
+    wireguardFull: sizes?.wireguardFull,
     peer: from.peers?.get(to.id),
-    mtu: probe?.mtu ?? 0,
+    mtu: sizes?.mtu ?? 0,
     rttUs: probe?.rttUs,
     tunnelRttUs: probe?.tunnelRttUs,
     error: probe?.error ?? "",

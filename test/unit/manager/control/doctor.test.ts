@@ -403,3 +403,15 @@ test("names nodes that are down, unresponsive or leave during the run, and repor
   // The other nodes' probes from before it left still count.
   assert.equal(left.found.pathsTried, 6);
 });
+
+test("a node that dies during the MTU search is not mistaken for a low MTU", () => {
+  const small = [
+    { from: "m1", to: "w2", mtu: 60, tunnelFull: false },
+    { from: "w1", to: "w2", mtu: 60, tunnelFull: true },
+  ];
+  const change: Trouble["change"] = ({ name }) =>
+    name === "w2" ? { silence: "timed out", probes: new Map(), heard: undefined } : {};
+  assert.match(told({ small }).join(), /more than 60 bytes/);
+  assert.match(told({ change }).join(), /w2.*timed out/);
+  assert.deepEqual(told({ small, change }), told({ change }));
+});
