@@ -57,11 +57,17 @@ export interface Quorum {
 /** What the leader knows about the nodes beyond the stored state. */
 export interface NodeHealth {
   readonly quorum: Quorum;
-  /** By node ID: "Leader", "Reachable" or "Unreachable". */
+  /** By node ID: "Leader", "Reachable", "Unreachable" or "Locked". */
   readonly managers: Readonly<Record<string, string>>;
   /** By node ID: why a ready node exchanges no overlay traffic. */
   readonly degraded: Readonly<Record<string, string>>;
   readonly attention: readonly AttentionItem[];
+}
+
+export function roleText({ id, role }: NodeRow, health: NodeHealth | "unknown" | undefined): string {
+  const state = typeof health === "object" ? health.managers[id] : undefined;
+  if (state === "Leader" || state === "Unreachable" || state === "Locked") return `Manager, ${state.toLowerCase()}`;
+  return role === "manager" ? "Manager" : "Worker";
 }
 
 export interface NodeVolumes {

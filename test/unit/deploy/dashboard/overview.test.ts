@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { roleText } from "../../../../deploy/dashboard/api/nodes.ts";
 import { diff } from "../../../../deploy/dashboard/api/patch.ts";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import { nodeHealth } from "../../../../deploy/dashboard/server/views/nodes/health.ts";
@@ -191,5 +192,16 @@ test("a locked manager has its own label, and the tone that hides a down node's 
   assert.deepEqual(
     nodes.map(({ status }) => `${status.label} ${status.tone}`),
     ["Locked error", "Down error"],
+  );
+});
+
+test("a manager's role says whether it is locked or only unreachable", () => {
+  const managerStatus = { reachability: ManagerStatus_Reachability.UNREACHABLE };
+  const nodes = [true, false].map((locked, at) => ({ id: `m${at}`, managerStatus, status: { state: DOWN, locked } }));
+  const health = nodeHealth(ListNodesResponse.create({ nodes }));
+  const rows = overview(nodes.map((each) => node(each.id, each))).nodes;
+  assert.deepEqual(
+    rows.map((row) => roleText(row, health)),
+    ["Manager, locked", "Manager, unreachable"],
   );
 });

@@ -2,7 +2,7 @@
 
 import "./nodes.css";
 import type { VNode } from "preact";
-import type { NodeRow } from "../../../api/nodes.ts";
+import { type NodeRow, roleText } from "../../../api/nodes.ts";
 import { RESOURCES, UsageMeter, useClusterUsage } from "../../charts/usage-meters.tsx";
 import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
@@ -11,7 +11,7 @@ import { Card, Page } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { AttentionList } from "../overview/attention.tsx";
-import { NodeBadges, roleText, useNodeHealth, withHealth } from "./node-state.tsx";
+import { NodeBadges, useNodeHealth, withHealth } from "./node-state.tsx";
 
 export function NodesPage(): VNode {
   const view = useView("nodes", {});

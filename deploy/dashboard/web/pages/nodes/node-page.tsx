@@ -2,7 +2,7 @@
 
 import "./nodes.css";
 import type { VNode } from "preact";
-import type { NodeDetails } from "../../../api/nodes.ts";
+import { type NodeDetails, roleText } from "../../../api/nodes.ts";
 import { NodeActions } from "../../actions/buttons.tsx";
 import { UsageCharts } from "../../charts/usage-charts.tsx";
 import { useView } from "../../connection/calls.ts";
@@ -12,7 +12,7 @@ import { Loaded } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
 import { Time } from "../../ui/time.tsx";
 import { CapacityCard, DetailsCard, TasksCard, VolumesCard } from "./node-cards.tsx";
-import { NodeBadges, roleText, useNodeHealth, withHealth } from "./node-state.tsx";
+import { NodeBadges, useNodeHealth, withHealth } from "./node-state.tsx";
 
 export function NodePage({ id }: { readonly id: string }): VNode {
   const view = useView("node", { id });

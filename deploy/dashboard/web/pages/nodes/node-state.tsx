@@ -21,12 +21,6 @@ export function withHealth<Node extends NodeRow>(node: Node, health: Health): No
   return reason === undefined ? node : { ...node, status: { tone: "error", label: "Degraded" }, reason };
 }
 
-export function roleText({ id, role }: NodeRow, health: Health): string {
-  const state = typeof health === "object" ? health.managers[id] : undefined;
-  if (state === "Leader" || state === "Unreachable" || state === "Locked") return `Manager, ${state.toLowerCase()}`;
-  return role === "manager" ? "Manager" : "Worker";
-}
-
 export function NodeBadges({ node }: { readonly node: NodeRow }): VNode {
   const availability = AVAILABILITIES[node.availability];
   return (

@@ -3,14 +3,14 @@
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Tone } from "../../../api/common.ts";
-import type { NodeRow } from "../../../api/nodes.ts";
+import { type NodeRow, roleText } from "../../../api/nodes.ts";
 import type { Overview, Tiles } from "../../../api/overview.ts";
 import type { ClusterUsage } from "../../../api/usage.ts";
 import { countText } from "../../charts/format.ts";
 import { UsageMeters } from "../../charts/usage-meters.tsx";
 import { Link, pathOf, usePastTime } from "../../router.tsx";
 import { Icon } from "../../ui/icon.tsx";
-import { type Health, NodeBadges, roleText } from "../nodes/node-state.tsx";
+import { type Health, NodeBadges } from "../nodes/node-state.tsx";
 import { byText } from "../../../api/order.ts";
 
 /** If a node has more tiles, all tiles show their names only as tooltips. */
