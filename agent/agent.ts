@@ -123,6 +123,7 @@ export class Agent {
   #next: string | undefined;
   /** The monotonic time at which the node registered on the current connection. */
   #connectedAtMs = 0;
+  #isFallbackRouter = false;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -152,6 +153,11 @@ export class Agent {
 
   get connection(): Connection {
     return this.#connection;
+  }
+
+  /** Whether the leader needs this router to stay healthy without its overlay network. */
+  get isFallbackRouter(): boolean {
+    return this.#isFallbackRouter;
   }
 
   /** This node's object as last sent by a manager. Undefined before the first session. */
@@ -360,9 +366,10 @@ export class Agent {
             volumeJobs: this.#options.volumeJobs,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
-            allowJsonLogs: this.#options.allowJsonLogs,
             clock,
-            onPace: (periodMs) => {
+            onHeartbeat: ({ allowsJsonLogs, isFallbackRouter, periodMs }) => {
+              if (allowsJsonLogs === true) this.#options.allowJsonLogs?.();
+              this.#isFallbackRouter = isFallbackRouter === true;
               this.#retries.heartbeatMs = periodMs;
             },
             onMessage: (message) => this.#onMessage(message, { address, streams }),

@@ -12,6 +12,7 @@ import {
   AssignmentsMessage_Type,
   type AssignmentsMessage,
   type DispatcherService,
+  type HeartbeatResponse,
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
 import type { ImageOpen, StreamFrame } from "../proto/gen/streams.ts";
@@ -55,13 +56,12 @@ export interface SessionOptions {
   readonly reporter: StatusReporter;
   readonly shutdown: Pick<ShutdownNotice, "given" | "answered">;
   readonly clock: Clock;
-  /** Called after each heartbeat with the period that the manager requests. */
-  readonly onPace: (periodMs: number) => void;
+  /** Called after each heartbeat with the response, whose period is within the limits. */
+  readonly onHeartbeat: (response: HeartbeatResponse) => void;
   /** If absent, registry credentials are ignored. */
   readonly logins?: Pick<ClusterCredentials, "take"> | undefined;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
-  readonly allowJsonLogs?: (() => void) | undefined;
   /** If absent, this node does not watch networks. */
   readonly networks?: NetworkLink | undefined;
   /** If absent, this node does not share images with other nodes. */
@@ -187,11 +187,10 @@ async function sendHeartbeats(options: SessionOptions, sessionId: string, signal
   let timeoutMs = REPLY_TIMEOUT_MS;
   for (;;) {
     const paths = options.networks?.follower.pathReport?.();
-    const { allowsJsonLogs, periodMs } = await options.client.heartbeat({ sessionId, paths }, { signal, timeoutMs });
-    if (allowsJsonLogs === true) options.allowJsonLogs?.();
-    const paceMs = Math.min(HEARTBEAT_MS_MAX, Math.max(HEARTBEAT_MS_MIN, periodMs));
+    const response = await options.client.heartbeat({ sessionId, paths }, { signal, timeoutMs });
+    const paceMs = Math.min(HEARTBEAT_MS_MAX, Math.max(HEARTBEAT_MS_MIN, response.periodMs));
     timeoutMs = Math.min(REPLY_TIMEOUT_MS, Math.max(HEARTBEAT_TIMEOUT_MS_MIN, paceMs * 2));
-    options.onPace(paceMs);
+    options.onHeartbeat({ ...response, periodMs: paceMs });
     await options.clock.sleep(paceMs, signal);
   }
 }

@@ -36,7 +36,7 @@ export interface RouterOptions {
 
 export interface Connectivity {
   readonly hasSession: boolean;
-  /** No other node responds over the overlay network. */
+  /** No other node responds over the overlay network, and the leader has not made this router a fallback. */
   readonly isIsolated: boolean;
   /** Whether a manager confirms that the cluster has a leader. */
   readonly hasLeader: () => Promise<boolean>;

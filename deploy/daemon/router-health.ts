@@ -6,6 +6,7 @@ import { type Agent, type AgentComponents, readRoots } from "../../agent/index.t
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { NodeCaService } from "../../proto/gen/ca.ts";
+import { reachesNoPeer } from "../../proto/model/network/path-check.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { anonymousCredentials } from "../../proto/rpc/tls.ts";
@@ -21,10 +22,9 @@ export async function watchRouterHealth(
 ): Promise<void> {
   for (;;) {
     await clock.sleep(CHECK_MS, signal);
-    const paths = components.clusterNetworks.pathReport();
     const connectivity = {
       hasSession: agent.connection.kind === "connected",
-      isIsolated: paths?.reachedNodeIds.length === 0 && paths.missedNodeIds.length > 0,
+      isIsolated: reachesNoPeer(components.clusterNetworks.pathReport()) && !agent.isFallbackRouter,
       hasLeader: () => hasLeader(agent.managers, join(options.stateDir, "node"), signal),
     };
     await components.router.checkHealth(connectivity, signal).catch((error: unknown) => {

@@ -24,6 +24,7 @@ import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { checkReport } from "../routing/check-report.ts";
+import { FallbackRouters } from "../routing/fallback-routers.ts";
 import type { StoreCommit } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
@@ -108,13 +109,19 @@ export class Dispatcher {
           new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`),
         ),
     });
+    const fallback = new FallbackRouters({
+      clock,
+      view: () => store.view(),
+      liveRouters: () => this.#networks?.routers.live() ?? [],
+      isIsolated: (nodeId) => this.#paths.isIsolated(this.#sessions.get(nodeId)),
+    });
     this.handlers = {
       session: (request, context) => this.#session(request, context),
       heartbeat: async ({ paths, sessionId }, { caller }) => {
         const session = this.#sessions.current(caller, sessionId);
         this.#paths.take(session, paths);
         const periodMs = await this.#restoreReports.beat(session, this.#life.beat(session.nodeId));
-        return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG) };
+        return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG), isFallbackRouter: fallback.has(session.nodeId) };
       },
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),

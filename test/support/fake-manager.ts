@@ -32,6 +32,7 @@ export class FakeManager {
   /** If set, sessions are redirected to this leader (host:port) with this list of managers. */
   redirect: { readonly leaderAddr: string; readonly managers: readonly string[] } | undefined;
   periodMs = 5_000;
+  isFallbackRouter: boolean | undefined;
   #messages = new Queue<SessionMessage>(100);
   #assignments = new Queue<AssignmentsMessage>(100);
   #sequence = 0;
@@ -82,7 +83,7 @@ export class FakeManager {
     heartbeat: ({ sessionId }) => {
       if (this.down !== undefined) return Promise.reject(this.down);
       this.beats.push(sessionId);
-      return Promise.resolve({ periodMs: this.periodMs });
+      return Promise.resolve({ periodMs: this.periodMs, isFallbackRouter: this.isFallbackRouter });
     },
     updateTaskStatus: ({ updates }) => {
       const failure = this.down ?? this.refuseStatuses;

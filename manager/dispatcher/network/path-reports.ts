@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
-import { CHECKED_PEERS_MAX } from "../../../proto/model/network/path-check.ts";
+import { CHECKED_PEERS_MAX, reachesNoPeer } from "../../../proto/model/network/path-check.ts";
 import type { Session } from "../session.ts";
 
 /** After a node comes back, it and its peers need this long to replace the results from its absence. */
@@ -30,6 +30,11 @@ export class PathReports {
       report: { reachedNodeIds: limited(report.reachedNodeIds), missedNodeIds: limited(report.missedNodeIds) },
       sinceMs: this.#reports.get(session)?.sinceMs ?? this.#clock.monotonicMs(),
     });
+  }
+
+  /** Does not wait for the report to settle, because the node's router acts on it at once. */
+  isIsolated(session: Session | undefined): boolean {
+    return session !== undefined && reachesNoPeer(this.#reports.get(session)?.report);
   }
 
   /** Returns the reports that have settled, by node ID. */

@@ -314,3 +314,14 @@ test("leaving stops and removes every task before notifying the manager, and sta
     assert.equal(manager.farewells, 1);
   });
 });
+
+test("a node is a fallback router only while heartbeat responses say so", async () => {
+  await withAgent(async ({ agent, clock, manager }) => {
+    await spinUntil(() => manager.beats.length === 1);
+    for (const value of [true, undefined]) {
+      manager.isFallbackRouter = value;
+      await clock.advance(5_000);
+      assert.equal(agent.isFallbackRouter, value === true);
+    }
+  });
+});

@@ -74,6 +74,7 @@ test("a session's reports count once they have settled, and are limited", async 
   const reports = new PathReports(clock);
   const session = new Session({ id: "s1", nodeId: "n1" });
   reports.take(session, { reachedNodeIds: [], missedNodeIds: ["n2"] });
+  assert.deepEqual([reports.isIsolated(session), reports.isIsolated(undefined)], [true, false]);
   await clock.advance(9_000);
   assert.equal(reports.of([session]).size, 0);
   await clock.advance(1_000);
