@@ -16,7 +16,8 @@ export class ServiceChecks {
   #version = 0;
   /** Slots that were healthy before the last commit: their desired task was running on a node that may keep it. */
   #well = new Set<string>();
-  #known = new Set<string>();
+  /** Includes deleted tasks, because a state restore can bring them back. */
+  readonly #known = new Set<string>();
   /** Tasks with which an update replaced a healthy task. */
   readonly #taken = new Set<string>();
 
@@ -31,7 +32,7 @@ export class ServiceChecks {
       (task) => !this.#known.has(task.id) && task.cause === UPDATE_CAUSE && this.#well.has(slotKey(task)),
     );
     for (const { id } of taken) this.#taken.add(id);
-    this.#known = new Set(tasks.map(({ id }) => id));
+    for (const { id } of tasks) this.#known.add(id);
     // A slot with a pending replacement belongs to the new task, although the old one still serves.
     this.#well = new Set([...newestWanted(tasks).values()].filter((task) => isWell(view, task)).map(slotKey));
     // Skip updates that took no new slot. They may exceed their parallelism if it has since been lowered.
