@@ -5,6 +5,7 @@ import type { ReadTx } from "../../manager/store/tx.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../proto/model/restore.ts";
 import { completionsOf, maxConcurrentOf, replicasOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
@@ -14,10 +15,10 @@ import { WORKERS } from "./initial-objects.ts";
 
 export class ServiceChecks {
   #version = 0;
+  #wasHeld = false;
   /** Slots that were healthy before the last commit: their desired task was running on a node that may keep it. */
   #well = new Set<string>();
-  /** Includes deleted tasks, because a state restore can bring them back. */
-  readonly #known = new Set<string>();
+  #known = new Set<string>();
   /** Tasks with which an update replaced a healthy task. */
   readonly #taken = new Set<string>();
 
@@ -27,12 +28,16 @@ export class ServiceChecks {
   look(view: ReadTx): string | undefined {
     if (view.version <= this.#version) return undefined;
     this.#version = view.version;
+    // A state restore gives unstarted tasks new IDs. They replace none of the lost cluster's tasks.
+    const isHeld = restoreHoldOf(view) !== undefined;
+    if (isHeld && !this.#wasHeld) this.#well.clear();
+    this.#wasHeld = isHeld;
     const tasks = view.tasks.all();
     const taken = tasks.filter(
       (task) => !this.#known.has(task.id) && task.cause === UPDATE_CAUSE && this.#well.has(slotKey(task)),
     );
     for (const { id } of taken) this.#taken.add(id);
-    for (const { id } of tasks) this.#known.add(id);
+    this.#known = new Set(tasks.map(({ id }) => id));
     // A slot with a pending replacement belongs to the new task, although the old one still serves.
     this.#well = new Set([...newestWanted(tasks).values()].filter((task) => isWell(view, task)).map(slotKey));
     // Skip updates that took no new slot. They may exceed their parallelism if it has since been lowered.
