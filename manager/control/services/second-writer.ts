@@ -7,16 +7,29 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
+import { databaseDirectoryOf } from "./database-servers.ts";
 
 interface Change {
   readonly before?: NormalizedServiceSpec;
   readonly spec: NormalizedServiceSpec;
 }
 
-/** Unrelated programs often mount a host directory at the same path, so a bind mount needs the same image. */
+/** Unrelated programs often mount a host directory at the same path, so a bind mount needs more evidence. */
 export function looksRenamed({ ours, theirs }: Overlap): boolean {
   if (repositoryOf(ours) === repositoryOf(theirs)) return true;
-  return ours.mount.type !== Mount_Type.BIND && ours.mount.target === theirs.mount.target;
+  if (ours.mount.target !== theirs.mount.target) return false;
+  if (ours.mount.type !== Mount_Type.BIND || isSameDatabase({ ours, theirs })) return true;
+  const { args, command, configs, env, secrets } = ours.spec.task.container;
+  return [args, command, configs, env, secrets].flat().length > 0 && equalValues(settingsOf(ours), settingsOf(theirs));
+}
+
+function isSameDatabase({ ours, theirs }: Overlap): boolean {
+  const directory = databaseDirectoryOf(ours);
+  return directory !== undefined && directory === databaseDirectoryOf(theirs);
+}
+
+function isTwin({ ours, theirs }: Overlap): boolean {
+  return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
 }
 
 function repositoryOf({ spec }: Write): string {
@@ -28,11 +41,11 @@ export function secondWriterText({ ours, theirs }: Overlap): string {
 }
 
 /**
- * Docker's CLI creates a stack's services one by one and hides the warnings. Without the file, only a second service
- * that runs the same program with the same settings can be told from deliberate sharing. Throws FailedPrecondition.
+ * Docker's CLI creates a stack's services one by one and hides the warnings. Without the file, only a second database
+ * server or the same program with the same settings can be told from deliberate sharing. Throws FailedPrecondition.
  */
 export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void {
-  const twin = overlapsInStack(view, { spec }).find(({ ours, theirs }) => equalValues(roleOf(ours), roleOf(theirs)));
+  const twin = overlapsInStack(view, { spec }).find((overlap) => isTwin(overlap) || isSameDatabase(overlap));
   if (twin !== undefined)
     throw new SwarmError(
       "FailedPrecondition",
@@ -40,11 +53,11 @@ export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void
     );
 }
 
-function roleOf(write: Write): unknown {
+function settingsOf(write: Write): unknown {
   const { endpoint, task } = write.spec;
   const { args, command, configs, env, hostname, mounts, secrets } = task.container;
   const lists = [configs, env, mounts, secrets].map((list) => list.map((each) => JSON.stringify(each)).sort());
-  return [repositoryOf(write), command, args, hostname, lists, endpoint.ports, task.placement.constraints];
+  return [command, args, hostname, lists, endpoint.ports, task.placement.constraints];
 }
 
 export function renameWarnings(view: ReadTx, change: Change): readonly string[] {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
+import { type ContainerSpec, type Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
@@ -155,6 +155,44 @@ test("a service that has left the file and writes to a bind mount gets a warning
   const cluster = await deployed(service("db", bind));
   const { warnings } = await cluster.send(stack(service("database", bind, { image: "fork:1" })));
   assert.match(warnings.join(), /service db also writes to bind mount \/srv/);
+});
+
+function configured(name: string, mount: Partial<Mount>, settings: Partial<ContainerSpec>): StackService {
+  const spec = normalizeServiceSpec(service(name, mount).spec);
+  const container = { ...spec.task.container, ...settings };
+  return StackService.create({ spec: { ...spec, task: { ...spec.task, container } } });
+}
+
+test("a second database server on one directory is rejected whatever else changed, but other sharing is not", async () => {
+  const home = "/var/lib/postgresql";
+  for (const [target, settings, isRejected] of [
+    [`${home}/data`, { env: ["TZ=UTC"], args: ["-c", "work_mem=8MB"] }, true],
+    [`${home}/data/`, { image: "pgvector/pgvector:pg18" }, true],
+    [home, { image: "postgis/postgis:18-3.6" }, true],
+    [home, { image: "postgis/postgis:19-3.6" }, false],
+    [`${home}/data`, { args: ["sh", "/backup.sh"] }, false],
+    [`${home}/data`, { image: "postgres-backup:1" }, false],
+    [`${home}/data`, { env: [`PGDATA=${home}/data/second`] }, false],
+    [`${home}/data`, { args: ["-D", "/second"] }, false],
+    ["/archive", { env: ["TZ=UTC"] }, false],
+  ] as const) {
+    const [mount, image] = [{ ...DATA, target }, "postgres:18"];
+    const { control } = await deployed(service("db", mount, { image }));
+    const created = control.createService(configured("database", mount, { image, ...settings }), LOCAL);
+    await (isRejected ? assert.rejects(created, /service db also writes to volume data/) : created);
+  }
+});
+
+test("a rename with a bind mount and another image is recognized by its settings or as a database", async () => {
+  const bind = { type: Mount_Type.BIND, source: "/srv", target: "/var/lib/mysql" };
+  for (const [before, after] of [
+    [{ args: ["serve"] }, { args: ["serve"], image: "fork:1" }],
+    [{ image: "mysql:8" }, { image: "mariadb:11", env: ["TZ=UTC"] }],
+  ] as const) {
+    const cluster = await deployed(configured("db", bind, before));
+    await assert.rejects(cluster.send(stack(configured("database", bind, after))), /bind mount \/srv.* --prune/);
+    await cluster.send(stack(configured("backup", bind, { args: ["copy"], image: "backup:1" })));
+  }
 });
 
 test("deploying a release whose update has paused after a crash leaves the spared task running", async () => {
