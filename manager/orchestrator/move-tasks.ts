@@ -18,12 +18,13 @@ import {
   isPlaceholder,
 } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
+import { mountsAny } from "../../proto/model/volume/storage.ts";
 import { type NewId, type Pass } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { tasksToStop } from "../volumes/backups/restore-stop.ts";
-import { mountsAny, tasksOnSource } from "../volumes/moves/tasks.ts";
+import { tasksOnSource } from "../volumes/moves/tasks.ts";
 import { NO_RESTARTS, newTask, replaceTask, stopTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";

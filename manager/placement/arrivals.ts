@@ -4,7 +4,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { isMoveActive } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
-import { mountSourceForSlot } from "../../proto/model/volume/storage.ts";
+import { mountsAny } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -37,8 +37,5 @@ export function withArrivals(load: NodeLoad, tasks: readonly NormalizedTask[], c
 }
 
 function follows(task: NormalizedTask, moves: readonly NormalizedVolumeMove[]): boolean {
-  const names = task.spec.container.mounts.map((mount) => mountSourceForSlot(mount, task));
-  return moves.some(
-    ({ services, volumes }) => services.includes(task.serviceName) && volumes.some((name) => names.includes(name)),
-  );
+  return moves.some(({ services, volumes }) => services.includes(task.serviceName) && mountsAny(task, volumes));
 }

@@ -5,7 +5,8 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isMoveCause } from "../../proto/model/service/move-plan.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
 import { hasMoveFailed, isMoveActive } from "../../proto/model/volume/move.ts";
-import { mountSourceForSlot } from "../../proto/model/volume/storage.ts";
+import { mountsAny } from "../../proto/model/volume/storage.ts";
+import { restoresFor } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { arrivalsBefore } from "./arrivals.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
@@ -47,11 +48,10 @@ function isPlanned(tx: ReadTx, task: NormalizedTask): boolean {
 /** Returns the target of the committed volume move that stopped the slot's task, which can no longer go back. */
 function targetOf(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeMoves.count() === 0 || task.replaces !== "") return undefined;
-  const names = task.spec.container.mounts.map((mount) => mountSourceForSlot(mount, task));
   return tx.volumeMoves
     .all()
     .filter((move) => move.committed && isMoveActive(move) && move.services.includes(task.serviceName))
-    .find(({ volumes }) => volumes.some((name) => names.includes(name)))?.targetNodeId;
+    .find(({ volumes }) => mountsAny(task, volumes))?.targetNodeId;
 }
 
 /** Returns the source of the failed volume move that stopped the slot's task. */
@@ -67,8 +67,7 @@ function sourceOf(tx: ReadTx, task: NormalizedTask): string | undefined {
 /** Returns the home of the volume whose restore stopped the slot's task. A slot that was added later has none. */
 function homeAfterRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0 || predecessorOf(tx, task) !== undefined) return undefined;
-  const restore = task.spec.container.mounts
-    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)))
+  const restore = restoresFor(tx, task)
     .filter(({ phaseAtMs, stop }) => stop && tx.tasks.bySlot(task).some(({ meta }) => meta.createdAtMs <= phaseAtMs))
     .find(({ meta, phaseAtMs }) => mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
   return restore && tx.volumes.byName(restore.volume).find(({ homeOf }) => homeOf.includes(task.serviceName))?.nodeId;

@@ -3,6 +3,8 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.ts";
+import type { NormalizedVolumeRestore } from "../../proto/model/volume/objects.ts";
+import { mountSourceForSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { ReadTx } from "./tx.ts";
 
 /** Returns the service unless it is being removed. */
@@ -32,4 +34,11 @@ export function activeDeploymentSteps(view: ReadTx): readonly NormalizedStep[] {
     .all()
     .filter((deployment) => !hasEnded(deployment))
     .flatMap(({ id }) => view.deploymentSteps.byDeployment(id));
+}
+
+/** The restores of the task's local volumes, including those that have ended. */
+export function restoresFor(view: ReadTx, task: NormalizedTask): readonly NormalizedVolumeRestore[] {
+  return task.spec.container.mounts
+    .filter((mount) => storageKindOf(mount) === "local")
+    .flatMap((mount) => view.volumeRestores.byVolume(mountSourceForSlot(mount, task)));
 }

@@ -3,7 +3,6 @@
 
 import assert from "node:assert/strict";
 import { cancelVolumeMove, startMove } from "../../manager/control/volumes/move.ts";
-import { mountedBy } from "../../manager/volumes/moves/tasks.ts";
 import { storeReports } from "../../manager/volumes/reports.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -17,6 +16,7 @@ import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { isFinished } from "../../proto/model/volume/jobs.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
+import { mountedBy } from "../../proto/model/volume/storage.ts";
 import { VolumeCluster } from "./volume-cluster.ts";
 
 const { ACTIVE, RETIRED, SEALED } = VolumeDisk_State;

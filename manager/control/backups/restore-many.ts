@@ -9,6 +9,7 @@ import {
   VolumeRestoreStart,
 } from "../../../proto/gen/backup-control.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { beginRestore } from "../../volumes/backups/begin-restore.ts";
@@ -16,7 +17,6 @@ import { activeRestoreOf, isLost } from "../../volumes/backups/restores.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 import { ownersOf } from "../../volumes/backups/users.ts";
 import { hostOf } from "../../volumes/copies.ts";
-import { mountedBy } from "../../volumes/moves/tasks.ts";
 import { nextTaskOf } from "../../volumes/uses.ts";
 import { newestBackup, requireChosen } from "./choose.ts";
 import { findBackups } from "./list.ts";

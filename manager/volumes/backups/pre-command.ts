@@ -8,9 +8,9 @@ import { taskName } from "../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { PRE_COMMAND } from "../../../proto/model/volume/features.ts";
+import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
-import { mountedBy } from "../moves/tasks.ts";
 import { schedulesOfRun } from "./runs.ts";
 import { liveTasksOn, ownersOf } from "./users.ts";
 

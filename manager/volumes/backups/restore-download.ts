@@ -56,15 +56,20 @@ function deadlineOf(tx: ReadTx, job: NormalizedVolumeJob): UnixMs {
 
 /** What a downloaded restore still waits for. */
 export function whyNotInstalling(tx: ReadTx, restore: NormalizedVolumeRestore): string | undefined {
+  const [task] = tasksInTheWay(tx, restore);
+  return whyHeldBack(tx, restore) ?? (task && `task ${taskName(task)} has yet to stop`);
+}
+
+/** What it would wait for even if its tasks had stopped. */
+export function whyHeldBack(tx: ReadTx, restore: NormalizedVolumeRestore): string | undefined {
   const { volume } = restore;
   if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
   if (isBeingBackedUp(tx, restore)) return `volume ${volume} is being backed up`;
-  const [task] = tasksInTheWay(tx, restore);
-  return task === undefined ? whyWritersUnknown(tx) : `task ${taskName(task)} has yet to stop`;
+  return whyWritersUnknown(tx);
 }
 
 /** A node does not replace a volume that a backup is reading. */
-export function isBeingBackedUp(tx: ReadTx, { nodeId, volume }: Replacement): boolean {
+function isBeingBackedUp(tx: ReadTx, { nodeId, volume }: Replacement): boolean {
   return tx.volumeJobs
     .byVolume(volume)
     .some((job) => job.work?.$case === "backup" && job.nodeId === nodeId && !isFinished(job));

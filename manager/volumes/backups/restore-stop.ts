@@ -1,26 +1,22 @@
 // `volume restore --stop`. The tasks are replaced by ones that wait for the restore. No service changes, so however the
 // restore ends, there is nothing to put back.
 
-import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../../proto/gen/backups.ts";
+import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
+import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import type { WriteTx } from "../../store/tx.ts";
-import { whyWritersUnknown } from "../epochs/conflicts.ts";
-import { isBeingBackedUp } from "./restore-download.ts";
-import { isReserved, unreservedNodes } from "./restore-reservations.ts";
+import { whyHeldBack } from "./restore-download.ts";
+import { unreservedNodes } from "./restore-reservations.ts";
 import { groupOf, tasksInTheWay } from "./restores.ts";
 
 /** Nothing is stopped for a restore that a standalone container is about to fail, or that waits for a backup or report. */
 export function tasksToStop(tx: WriteTx): readonly NormalizedTask[] {
-  const isClear = (restore: VolumeRestore): boolean =>
-    restore.error === "" &&
-    unreservedNodes(tx, restore).length === 0 &&
-    isReserved(tx, restore) &&
-    !isBeingBackedUp(tx, restore) &&
-    whyWritersUnknown(tx) === undefined;
+  const isClear = (restore: NormalizedVolumeRestore): boolean =>
+    restore.error === "" && unreservedNodes(tx, restore).length === 0 && whyHeldBack(tx, restore) === undefined;
   return tx.volumeRestores
     .all()
     .filter((restore) => restore.stop && restore.phase === Phase.DOWNLOADING && groupOf(tx, restore).every(isClear))

@@ -6,7 +6,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
-import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { restoresFor } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
 import { removeJobsOf } from "../jobs.ts";
@@ -57,9 +57,7 @@ export function failedInGroups(tx: ReadTx, volume: string): readonly NormalizedV
 /** Says why no task with these volumes may start now. */
 export function awaitedRestore(tx: ReadTx, task: NormalizedTask): string | undefined {
   if (tx.volumeRestores.count() === 0) return undefined;
-  const restores = task.spec.container.mounts
-    .filter((mount) => storageKindOf(mount) === "local")
-    .flatMap((mount) => tx.volumeRestores.byVolume(mountSourceForSlot(mount, task)));
+  const restores = restoresFor(tx, task);
   const active = restores.find(isRestoring);
   if (active !== undefined) return `it is waiting for the restore of volume ${active.volume} on ${active.hostname}`;
   const [failed] = restores.filter((each) => isLeftBehind(tx, each)).sort((a, b) => b.phaseAtMs - a.phaseAtMs);

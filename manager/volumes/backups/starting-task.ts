@@ -3,8 +3,8 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { mountedBy } from "../moves/tasks.ts";
 import { preCommandOf } from "./pre-command.ts";
 import { sourceOf } from "./source.ts";
 import { ownersOf } from "./users.ts";

@@ -4,10 +4,9 @@ import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
-import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { mountSourceForSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isForeignTo } from "../admission.ts";
-import { mountedBy } from "../moves/tasks.ts";
 import { ANY_SLOT, joiningSlot } from "../names.ts";
 import { homedMounts, nextTaskOf } from "../uses.ts";
 

@@ -12,6 +12,7 @@ import { TaskState, isFailed, isServing, isTerminal, wantsToRun } from "../../..
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { isPausing, isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import { volumeErrorOf } from "../../../proto/model/volume/wait.ts";
 import { isForceDrained } from "../../placement/filters.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -20,7 +21,6 @@ import { copyId } from "../copies.ts";
 import { activationErrorOf } from "../epochs/blocked.ts";
 import { requirementsOf } from "../requirements.ts";
 import { type MoveGroup, desiredTasksOf } from "./group.ts";
-import { mountsAny } from "./tasks.ts";
 
 /** A task that failed this often in a row on the target is not expected to start. */
 const FAILURES_MAX = 3;

@@ -10,6 +10,7 @@ import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { canBeRetired, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit, isPlaceholder } from "../../../proto/model/volume/move.ts";
+import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import { chooseAmong } from "../../placement/choose.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
@@ -25,18 +26,28 @@ import { requirementsOf, satisfies } from "../requirements.ts";
 import { nextTaskOf } from "../uses.ts";
 import { type MoveGroup, desiredTasksOf, groupsOn } from "./group.ts";
 import { engineOf } from "./source.ts";
-import { mountsAny } from "./tasks.ts";
 
 const REASONS_MAX = 3;
 
-/** Returns undefined if the node can take the volumes and their tasks. */
-export function whyUnfit(tx: ReadTx, group: MoveGroup, stored: NormalizedNode): string | undefined {
+/** Returns undefined if the node can take the volumes and their tasks, beside `tasks`. */
+export function whyUnfit(
+  tx: ReadTx,
+  group: MoveGroup,
+  stored: NormalizedNode,
+  tasks: readonly NormalizedTask[] = tx.tasks.byNode(stored.id),
+): string | undefined {
   const node = presumedUp(stored);
   const reasons = group.volumes.map((name) => {
     const engine = engineOf(copyOn(tx, group.source, name));
     return whyUnsupported(node, engine) ?? whyConflicting(tx, group, { name, node });
   });
-  return whyUnavailable(node) ?? reasons.find((reason) => reason !== undefined) ?? whyUnplaceable(tx, group, node);
+  const others = tasks.filter((task) => !(isPlaceholder(task) && mountsAny(task, group.volumes)));
+  return (
+    whyUnavailable(node) ??
+    reasons.find((reason) => reason !== undefined) ??
+    whyUnplaceable(tx, group, node) ??
+    whyNoRoom(tx, new NodeLoad(node, others), moversOf(tx, group, node))
+  );
 }
 
 /** Returns the best target, or why there is none. */
@@ -49,8 +60,7 @@ export function chooseTarget(
   let fit = [...book.byTasks()].filter((load) => {
     const { node } = load;
     if (node.id === group.source.id || tried.includes(node.id)) return false;
-    const reason =
-      whyUnfit(tx, group, node) ?? whyNoRoom(tx, new NodeLoad(presumedUp(node), load.all()), moversOf(tx, group, node));
+    const reason = whyUnfit(tx, group, node, load.all());
     if (reason !== undefined) reasons.push(reason);
     return reason === undefined;
   });
@@ -142,6 +152,5 @@ function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): str
     if (other !== undefined)
       return `service ${name} also needs volume ${other.name}, which is on ${nodesOf(tx, other.copies)} and not on ${nodeName(node)}`;
   }
-  const others = tx.tasks.byNode(node.id).filter((task) => !(isPlaceholder(task) && mountsAny(task, group.volumes)));
-  return whyNoRoom(tx, new NodeLoad(node, others), moversOf(tx, group, node));
+  return undefined;
 }

@@ -1,26 +1,13 @@
 // Finds the tasks that a move affects, and the move that a task waits for.
 
-import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { isBeforeCommit, isPlaceholder, volumesText } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
-import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { requirementsOf } from "../requirements.ts";
-import type { VolumeTask } from "../uses.ts";
-
-/** The names of all volumes that the task mounts, including those that do not affect its placement. */
-export function mountedBy(task: VolumeTask): readonly string[] {
-  return task.spec.container.mounts
-    .filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "")
-    .map((mount) => mountSourceForSlot(mount, task));
-}
-
-export function mountsAny(task: VolumeTask, volumes: readonly string[]): boolean {
-  return mountedBy(task).some((name) => volumes.includes(name));
-}
 
 /** The tasks that have, or may get, a container on the source's copies. */
 export function tasksOnSource(tx: ReadTx, { sourceNodeId, volumes }: NormalizedVolumeMove): readonly NormalizedTask[] {

@@ -3,7 +3,7 @@
 
 import { isSwarmError } from "../../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../../gen/specs.ts";
-import type { NormalizedCluster, NormalizedServiceSpec } from "../objects.ts";
+import type { NormalizedCluster, NormalizedServiceSpec, NormalizedTask } from "../objects.ts";
 import { isGlobal } from "../service/mode.ts";
 import { peakReplicas } from "../service/autoscale.ts";
 import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
@@ -114,6 +114,17 @@ export function mountSourceForSlot(
     if (isSwarmError(error, "InvalidArgument")) return source;
     throw error;
   }
+}
+
+/** The names of all volumes that the task mounts, including those that do not affect its placement. */
+export function mountedBy(task: SlotOfService & Pick<NormalizedTask, "spec">): readonly string[] {
+  return task.spec.container.mounts
+    .filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "")
+    .map((mount) => mountSourceForSlot(mount, task));
+}
+
+export function mountsAny(task: SlotOfService & Pick<NormalizedTask, "spec">, volumes: readonly string[]): boolean {
+  return mountedBy(task).some((name) => volumes.includes(name));
 }
 
 /** The values of `--on-volume-unavailable`. */
