@@ -24,6 +24,7 @@ export function looksRenamed({ ours, theirs }: Overlap): boolean {
 }
 
 function isSameDatabase({ ours, theirs }: Overlap): boolean {
+  if (ours.mount.volumeSubpath !== theirs.mount.volumeSubpath) return false;
   const directory = databaseDirectoryOf(ours);
   return directory !== undefined && directory === databaseDirectoryOf(theirs);
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ContainerSpec, type Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
+import { type ContainerSpec, Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
@@ -174,6 +174,7 @@ test("a second database server on one directory is rejected whatever else change
     [`${home}/data`, { image: "postgres-backup:1" }, false],
     [`${home}/data`, { env: [`PGDATA=${home}/data/second`] }, false],
     [`${home}/data`, { args: ["-D", "/second"] }, false],
+    [home, { mounts: [Mount.create({ ...DATA, target: home, volumeSubpath: "second" })] }, false],
     ["/archive", { env: ["TZ=UTC"] }, false],
   ] as const) {
     const [mount, image] = [{ ...DATA, target }, "postgres:18"];
