@@ -5,7 +5,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
@@ -47,11 +47,17 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
     return [...harmless, ...choices(tx, others), ...leavingBehind(tx, service)];
   }
   const rejoined = choices(tx, [rejoinedCopyOf(tx, copy) ?? []].flat());
+  // A restored state follows no sealed copy. A newer one is named even if its node takes no tasks.
+  const newer = tx.volumes
+    .byName(copy.name)
+    .filter((each) => diskStateOf(each) === VolumeDisk_State.SEALED)
+    .filter((each) => epochOf(each) > epochOf(copy) && whyLost(tx, each) === undefined);
+  const first = [...(rejoined.length > 0 ? rejoined : waiting(tx, copy)), ...choices(tx, newer)];
   return [
-    ...(rejoined.length > 0 ? rejoined : waiting(tx, copy)),
+    ...first,
     ...failovers(tx, copy),
     ...restores(tx, copy, startsEmpty),
-    ...choices(tx, fit).filter(({ command }) => command !== rejoined[0]?.command),
+    ...choices(tx, fit).filter(({ command }) => first.every((each) => each.command !== command)),
     ...(startsEmpty ? [] : givingUp(tx, copy, service)),
   ];
 }

@@ -3,6 +3,7 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { isLost } from "../../../manager/volumes/backups/restores.ts";
 import { copyId, isHome } from "../../../manager/volumes/copies.ts";
+import { relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -72,7 +73,12 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
         if (stale && retirement === undefined && disk?.state === VolumeDisk_State.ACTIVE && disk.lineage === "")
           nodes.get(nodeId)?.copies.remove(name);
       // A restored state does not know whether the move that sealed a home was committed.
-      const sealed = view.volumes.all().find((copy) => isHome(copy) && copy.disk?.state === VolumeDisk_State.SEALED);
+      // If an earlier move has retired that home, the sealed copy is a newer one.
+      const sealed = view.volumes
+        .all()
+        .filter(isHome)
+        .flatMap((home) => (home.disk?.state === VolumeDisk_State.RETIRED ? relativesOf(view, home) : [home]))
+        .find(({ disk }) => disk?.state === VolumeDisk_State.SEALED);
       const [first, second] = homesOf(view);
       if (sealed !== undefined) {
         const hasSuccessor = view.volumes

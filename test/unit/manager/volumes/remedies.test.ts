@@ -6,6 +6,7 @@ import { CHECKS } from "../../../../manager/alerts/detect.ts";
 import { stopAdvice } from "../../../../manager/control/volumes/stop-advice.ts";
 import { AutoscalePolicy } from "../../../../proto/gen/route-specs.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { BackupCluster } from "../../../support/backup-cluster.ts";
@@ -119,6 +120,23 @@ test("each remedy for a drained home is accepted, and an ambiguous hostname beco
     assert.deepEqual([commands.length, commands[2]], [4, "tsswarm volume use data b"]);
     await runOk(cluster, commands[index] ?? "");
   }
+});
+
+test("the advice names a newer sealed copy, even on a node that takes no tasks", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  const task = cluster.start("db", [local("data")]);
+  cluster.setAvailability("b", NodeSpec_Availability.PAUSE);
+  cluster.setDisk("a.data", { state: VolumeDisk_State.RETIRED, lineage: "x" });
+  cluster.setDisk("b.data", { state: VolumeDisk_State.SEALED, lineage: "x", epoch: 5 });
+  for (const node of ["a", "b"]) cluster.reportVolumes(node);
+  cluster.report(task, TaskState.FAILED);
+  await cluster.pass();
+  await cluster.pass(60_000);
+  assert.equal(commandsIn(cluster.reasonOf("db"))[0], "tsswarm volume use data host-b");
+  await runOk(cluster, "tsswarm volume use data host-b");
+  cluster.setAvailability("b", NodeSpec_Availability.ACTIVE);
+  await cluster.pass(60_000);
+  assert.equal(cluster.first("db").nodeId, "b");
 });
 
 const MODES: Readonly<Record<string, SpecOptions>> = {
