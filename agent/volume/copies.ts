@@ -10,6 +10,7 @@ import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy } fro
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
 import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
+import { fileSystemNow, isUntouched } from "./untouched.ts";
 import type { VolumeUsers } from "./users.ts";
 
 const FINISH_MS_MAX = 300_000;
@@ -190,7 +191,8 @@ export class LocalCopies implements VolumeCopies {
       checkCopyable(record);
       if (lineage !== "" && lineage !== work.lineage)
         throw preconditionError(`cannot retire volume ${name}: the copy on this node is unrelated to the newer one`);
-      const volume = await this.#catalog.save({ ...record, copy: retiredCopy(record, work) });
+      const untouched = !work.diverged && (await isUntouched(this.find(name), this.#clock, signal));
+      const volume = await this.#catalog.save({ ...record, copy: retiredCopy(record, work, untouched) });
       // Otherwise the last container's exit does this.
       if (!this.#users.needsMounted(name)) await this.#finish(volume, "retire");
     };
@@ -238,8 +240,8 @@ export class LocalCopies implements VolumeCopies {
     await backend.detach(staged, signal);
     if (existing !== undefined) await (await backends.of(existing.record)).detach(existing, signal);
     await this.#forgetRemoval(name);
-    const unused = kindOf(staged.record) === "directory";
-    await this.#staging.install(staged, { ...staged.record, copy: { ...copy, unused } });
+    const unusedSinceMs = kindOf(staged.record) === "directory" ? await fileSystemNow(staged.path) : undefined;
+    await this.#staging.install(staged, { ...staged.record, copy: { ...copy, unusedSinceMs } });
   }
 
   /** Reporting the removal of an earlier volume with this name would give up the new home. */

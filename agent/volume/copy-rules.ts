@@ -47,9 +47,9 @@ export function isSupersededIn(record: VolumeRecord, lineage: string): boolean {
   return isSpare(record) && copy.diverged !== true && lineage !== "" && copy.lineage === lineage;
 }
 
-export function retiredCopy(record: VolumeRecord, work: RetireWork): CopyState {
-  const { diverged = false, epoch, newerEpoch = 0, state, unused = false } = copyOf(record);
-  const mayHaveWrites = state === "active" && !unused;
+export function retiredCopy(record: VolumeRecord, work: RetireWork, isUntouched: boolean): CopyState {
+  const { diverged = false, epoch, newerEpoch = 0, state } = copyOf(record);
+  const mayHaveWrites = state === "active" && !isUntouched;
   return {
     state: "retired",
     lineage: work.lineage,

@@ -351,7 +351,8 @@ export class LocalVolumes {
     const { path, record } = volume;
     if (stack !== undefined) checkStack(record, stack);
     checkMountable(record);
-    if (record.copy?.unused === true) await this.#catalog.save({ ...record, copy: { ...record.copy, unused: false } });
+    if (record.copy?.unusedSinceMs !== undefined)
+      await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
     const backend = await this.#catalog.backends.of(record);
     await backend.mount(volume, signal);
     const mountpoint = await backend.mountFor?.(volume, containerId, signal);

@@ -34,8 +34,8 @@ export interface CopyState {
   readonly state: "active" | "replica" | "retired" | "sealed";
   readonly lineage: string;
   readonly epoch: number;
-  /** It is a plain volume that no container has mounted since it was installed. */
-  readonly unused?: boolean;
+  /** When a plain volume was installed, by its file system's clock. Mounting it clears this. */
+  readonly unusedSinceMs?: number | undefined;
   /** It was retired with writes that the newer copy may lack. */
   readonly diverged?: boolean;
   /** The epoch of the copy that it was retired for. */

@@ -49,7 +49,7 @@ export class NodeCopies {
       const { dataId, lastWrite, name: volume } = copy;
       this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
       this.#world.writes?.started(task, { volume, lastWrite });
-      this.#copies.set(volume, { ...copy, copy: { ...copyOf(copy), unused: false }, lastWrite: task.id });
+      this.#copies.set(volume, { ...copy, copy: { ...copyOf(copy), unusedSinceMs: undefined }, lastWrite: task.id });
     }
     return true;
   }
@@ -124,8 +124,11 @@ export class NodeCopies {
       this.#world.checks.promoted(name);
       this.#world.writes?.promoted({ volume: name, lastWrite: record.lastWrite });
     }
-    const unused = work.stagedId !== "" && !("size" in record.options);
-    this.#copies.set(name, { ...record, copy: { state: "active", lineage: work.lineage, epoch: work.epoch, unused } });
+    const unusedSinceMs = work.stagedId !== "" && !("size" in record.options) ? 0 : undefined;
+    this.#copies.set(name, {
+      ...record,
+      copy: { state: "active", lineage: work.lineage, epoch: work.epoch, unusedSinceMs },
+    });
   }
 
   #install(name: string, work: ActivateWork): Copy {
@@ -153,7 +156,7 @@ export class NodeCopies {
     const record = this.#copies.get(name);
     if (record === undefined || copyOf(record).epoch >= work.epoch) return;
     if (!["", work.lineage].includes(copyOf(record).lineage)) throw preconditionError("the copy is unrelated");
-    this.#copies.set(name, { ...record, copy: retiredCopy(record, work) });
+    this.#copies.set(name, { ...record, copy: retiredCopy(record, work, copyOf(record).unusedSinceMs !== undefined) });
   }
 
   #newCopy(values: Pick<Copy, "dataId" | "lastWrite" | "name" | "options">): Copy {

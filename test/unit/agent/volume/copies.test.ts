@@ -1,10 +1,11 @@
 // Tests the states of a node's copies on real directories: sealing, staging, activating and retiring, with restarts.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, readdir, rename, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { LocalVolumes } from "../../../../agent/index.ts";
 import { VolumeInventory } from "../../../../agent/volume/inventory.ts";
 import { checkSpace } from "../../../../agent/volume/space.ts";
@@ -210,11 +211,16 @@ test("a copy that was retired while active, or by a failover, has diverged and i
   }
 });
 
-test("the copy of an undone move can be replaced, unless a container mounted it", async (t) => {
-  for (const history of ["undone", "mounted", "given up"]) {
+test("the copy of an undone move can be replaced, unless it was mounted or changed", async (t) => {
+  for (const history of ["undone", "mounted", "given up", "written", "deleted"]) {
     const node = await open(t);
     await node.stage("s1");
+    // File times advance only with the kernel's tick.
+    await sleep(20);
     await node.activate({ epoch: 5, stagedId: "s1" });
+    const file = join(node.volumes.dirOf("data"), "file");
+    if (history === "written") await writeFile(file, "own").then(() => utimes(file, 0, 0));
+    if (history === "deleted") await rm(file);
     if (history === "mounted") await node.hold("c1").then(() => node.volumes.forget("c1", signal));
     await node.restart();
     await node.retire({ epoch: 6, diverged: history === "given up" });
