@@ -115,8 +115,8 @@ export function updateViewOf(
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
     view.outdated = view.outdated.filter((slot) => slot !== slots[0]).reverse();
-  // Scaling down keeps the lowest slots of such a service, so those must be the spared ones.
-  else if (exclusiveMounts(service.spec).some(isPerSlot)) view.outdated.reverse();
+  // Scaling down keeps the lowest slots of such a service, so those are spared. A manual canary takes the lowest.
+  else if (canary === 0 && exclusiveMounts(service.spec).some(isPerSlot)) view.outdated.reverse();
   view.outdated = view.outdated
     .map((slot) => ({ slot, priority: updatePriority(tx, slot, service) }))
     .sort((a, b) => a.priority - b.priority)

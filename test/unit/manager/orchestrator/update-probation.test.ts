@@ -183,6 +183,15 @@ test("scaling down a service with per-slot volumes leaves spared tasks, with the
   }
 });
 
+test("a manual canary of a service with per-slot volumes takes slot 1", () => {
+  const fake = web(4, {}, [Mount.create({ type: Mount_Type.VOLUME, source: "data-{{.Task.Slot}}", target: "/data" })]);
+  release(fake, "new", -1);
+  fake.commit((tx) => tx.services.update({ ...fake.service("s1"), updateStatus: UpdateStatus.create({ canary: 1 }) }));
+  play(fake, 8);
+  const slots = fake.running("s1").flatMap(({ slot, spec }) => (spec.container.image === "new" ? [slot] : []));
+  assert.deepEqual(slots, [1]);
+});
+
 test("a failure ratio takes more than half only until it is exceeded", () => {
   for (const [maxFailureRatio, left] of [
     [0.4, 3],
