@@ -5,9 +5,10 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { templateFieldsOf } from "../../../proto/model/task/template.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
-import { databaseDirectoryOf } from "./database-servers.ts";
+import { isSameDatabase } from "./database-servers.ts";
 
 interface Change {
   readonly before?: NormalizedServiceSpec;
@@ -18,18 +19,14 @@ interface Change {
 export function looksRenamed({ ours, theirs }: Overlap): boolean {
   if (repositoryOf(ours) === repositoryOf(theirs)) return true;
   if (ours.mount.target !== theirs.mount.target) return false;
-  if (ours.mount.type !== Mount_Type.BIND || isSameDatabase({ ours, theirs })) return true;
-  const { args, command, configs, env, secrets } = ours.spec.task.container;
-  return [args, command, configs, env, secrets].flat().length > 0 && equalValues(settingsOf(ours), settingsOf(theirs));
-}
-
-function isSameDatabase({ ours, theirs }: Overlap): boolean {
-  if (ours.mount.volumeSubpath !== theirs.mount.volumeSubpath) return false;
-  const directory = databaseDirectoryOf(ours);
-  return directory !== undefined && directory === databaseDirectoryOf(theirs);
+  return ours.mount.type !== Mount_Type.BIND || isSameDatabase({ ours, theirs });
 }
 
 function isTwin({ ours, theirs }: Overlap): boolean {
+  const { env, mounts } = ours.spec.task.container;
+  // Equal templates can give each service its own directory.
+  const fields = [...env, ...mounts.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
+  if (fields.some((field) => /^(Service|Task\.(ID|Name))/.test(field))) return false;
   return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
 }
 

@@ -184,16 +184,34 @@ test("a second database server on one directory is rejected whatever else change
   }
 });
 
-test("a rename with a bind mount and another image is recognized by its settings or as a database", async () => {
-  const bind = { type: Mount_Type.BIND, source: "/srv", target: "/var/lib/mysql" };
-  for (const [before, after] of [
-    [{ args: ["serve"] }, { args: ["serve"], image: "fork:1" }],
-    [{ image: "mysql:8" }, { image: "mariadb:11", env: ["TZ=UTC"] }],
+test("database servers that may each have their own directory can share a mount", async () => {
+  const [home, mysql] = ["/var/lib/postgresql", "/var/lib/mysql"];
+  for (const [image, target, env, inner, isRejected] of [
+    ["postgres:18", "/pg", ["PGDATA=/pg/{{.Service.Name}}"], undefined, false],
+    ["postgres:18", "/pg", ["PGDATA=/pg/data"], "/pg/data", false],
+    ["postgres:18", "/pg", ["PGDATA=/pg/data"], "/pg/logs", true],
+    ["postgres:17", home, [], `${home}/data`, false],
+    ["mysql:8", mysql, [], "/etc/mysql/conf.d", false],
+    ["mysql:8", mysql, [], "/logs", true],
   ] as const) {
-    const cluster = await deployed(configured("db", bind, before));
-    await assert.rejects(cluster.send(stack(configured("database", bind, after))), /bind mount \/srv.* --prune/);
-    await cluster.send(stack(configured("backup", bind, { args: ["copy"], image: "backup:1" })));
+    const server = (name: string): StackService => {
+      const own = inner === undefined ? [] : [{ source: name, target: inner }];
+      const mounts = [{ target }, ...own].map((each) => Mount.create({ ...DATA, ...each }));
+      return configured(name, DATA, { image, env, mounts });
+    };
+    const created = (await deployed(server("db"))).control.createService(server("second"), LOCAL);
+    await (isRejected ? assert.rejects(created, /service db also writes to volume data/) : created);
   }
+});
+
+test("with a bind mount and another image, only a database counts as renamed", async () => {
+  const bind = { type: Mount_Type.BIND, source: "/srv", target: "/var/lib/mysql" };
+  const inUtc = (name: string, image: string): StackService => configured(name, bind, { image, env: ["TZ=UTC"] });
+  const cluster = await deployed(inUtc("db", "mysql:8"));
+  const renamed = configured("database", bind, { image: "mariadb:11" });
+  await assert.rejects(cluster.send(stack(renamed)), /bind mount \/srv.* --prune/);
+  const { warnings } = await cluster.send(stack(inUtc("backup", "backup:1")));
+  assert.match(warnings.join(), /service db also writes to bind mount \/srv/);
 });
 
 test("deploying a release whose update has paused after a crash leaves the spared task running", async () => {
