@@ -65,14 +65,15 @@ export class NodeCopies {
     const { checks, repository, situations } = this.#world;
     if (work?.$case === "backup") {
       const scheduleIds = defined(checks.scheduleIds.get(id), "the job's schedules");
-      const { dataId } = this.#current(volume);
+      const { dataId, options } = this.#current(volume);
       situations[scheduleIds.length === 0 ? "manual backups" : "scheduled backups"] += 1;
-      return repository.add({ volume, node: this.#nodeId, series, dataId, scheduleIds });
+      return repository.add({ volume, node: this.#nodeId, series, dataId, options, scheduleIds });
     }
     if (work?.$case === "restore" || work?.$case === "restoreTest") {
-      const { options, snapshotId, stagedId } = work.value;
-      if (!repository.list().some((each) => each.id === snapshotId))
-        throw preconditionError("the backup does not exist");
+      const { snapshotId, stagedId } = work.value;
+      const backup = repository.list().find((each) => each.id === snapshotId);
+      if (backup === undefined) throw preconditionError("the backup does not exist");
+      const options = { ...backup.options, ...work.value.options };
       const copy = this.#newCopy({ name: volume, options, dataId: stagedId, lastWrite: stagedId });
       if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);

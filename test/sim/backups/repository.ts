@@ -14,6 +14,8 @@ const CALL_MAX_MS = 1_500;
 interface Contents extends Pick<StoredBackup, "node" | "series" | "volume"> {
   /** Changes when the volume is created again or restored. */
   readonly dataId: string;
+  /** The volume's options, which a restore applies again. */
+  readonly options?: Readonly<Record<string, string>>;
   /** Empty for a manual backup. */
   readonly scheduleIds: readonly string[];
 }
@@ -32,7 +34,7 @@ export class SimRepository {
     this.#situations = situations;
   }
 
-  list(volume?: string): readonly StoredBackup[] {
+  list(volume?: string): readonly (Contents & StoredBackup)[] {
     return this.#backups.filter((each) => volume === undefined || each.volume === volume);
   }
 
