@@ -53,13 +53,13 @@ test("the guide moves a stack with its secret, config, data and port", { skip: !
   copyFileSync(join(import.meta.dirname, "support/shop.yml"), `${lab.scratch}/compose.yml`);
   await sh(`docker import ${postgres.changes.map((change) => `-c '${change}'`).join(" ")} postgres.tar postgres:15
     docker import -c 'ENTRYPOINT ["/traefik"]' traefik.tar traefik:3
-    docker tag tsswarm/demo:1 busybox
-    head -c 24 /dev/urandom | base64 | docker secret create db_password -
+    docker tag tsswarm/demo:1 busybox`);
+  await sh(`head -c 24 /dev/urandom | base64 | docker secret create db_password -
     echo 'shop é' | docker config create site -
     docker network create --driver overlay proxy
     ENDPOINT_MODE=dnsrr LBSWARM=false docker stack deploy --detach=false --resolve-image never -c compose.yml shop
-    docker exec $(docker ps -qf name=shop_db) ${PSQL} 'create table orders as select generate_series(1, 1500)'
-    for image in postgres:15 traefik:3; do docker save $image | tsswarm load; done`);
+    docker exec $(docker ps -qf name=shop_db) ${PSQL} 'create table orders as select generate_series(1, 1500)'`);
+  await sh("for image in postgres:15 traefik:3; do docker save $image | tsswarm load; done");
   await untilServed();
 
   const steps = [...GUIDE.matchAll(/```sh\n(.*?)```/gs)].map(([, script = ""]) => script);
