@@ -127,6 +127,15 @@ const APPLYING: readonly Mutant[] = [
     ],
   },
   {
+    it: "says of its changes that they were not made as soon as it is deposed",
+    edits: [
+      edit("replication/replicated-log.ts", {
+        find: 'this.#proposals.dropQueued("this manager is no longer the leader");',
+        replace: "this.#proposals.applied({ term: Infinity });",
+      }),
+    ],
+  },
+  {
     it: "acknowledges changes as soon as they are in its own log",
     edits: [
       edit("replication/proposals.ts", {
