@@ -25,7 +25,8 @@ export function looksRenamed({ ours, theirs }: Overlap): boolean {
 function isTwin({ ours, theirs }: Overlap): boolean {
   const { env, mounts } = ours.spec.task.container;
   // Equal templates can give each service its own directory.
-  const fields = [...env, ...mounts.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
+  const paths = env.filter((each) => each.includes(ours.mount.target));
+  const fields = [...paths, ...mounts.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
   if (fields.some((field) => /^(Service|Task\.(ID|Name))/.test(field))) return false;
   return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
 }

@@ -193,6 +193,8 @@ test("database servers that may each have their own directory can share a mount"
     ["postgres:17", home, [], `${home}/data`, false],
     ["mysql:8", mysql, [], "/etc/mysql/conf.d", false],
     ["mysql:8", mysql, [], "/logs", true],
+    ["app:1", "/files", ["DIR=/files/{{.Service.Name}}"], undefined, false],
+    ["app:1", "/files", ["LOG_TAG={{.Service.Name}}"], undefined, true],
   ] as const) {
     const server = (name: string): StackService => {
       const own = inner === undefined ? [] : [{ source: name, target: inner }];
