@@ -26,6 +26,7 @@ import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf, withoutPlaceholder } from "../slots.ts";
 import { afterFailedGrowth } from "./failed-growth.ts";
+import { afterFailedMove } from "./failed-move.ts";
 import {
   type RollbackFacts,
   type Verdict,
@@ -127,7 +128,9 @@ export class UpdatePass implements Pass {
     }
     if (isPausedByMove(tx, service)) {
       this.#paused.add(id);
-      return 0;
+      const next = afterFailedMove(tx, service, run.now);
+      if (next.deadline !== undefined) this.#wakes.set(id, next.deadline);
+      return put(tx, next.service, run.limit) ? 0 : "full";
     }
     const slots = currentSlots(tx, service, run.limit);
     if (slots === undefined) return "full";

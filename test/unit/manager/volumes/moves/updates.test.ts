@@ -79,6 +79,28 @@ test("the task also returns if the constraint changes while it is stopped, and t
   assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
 });
 
+test("an update pauses at its deadline if the task cannot return, and the old version returns later", () => {
+  for (const image of IMAGES)
+    for (const isBegun of [false, true]) {
+      const cluster = isBegun ? blocked(image) : pinnedToA();
+      if (!isBegun) cluster.updateService("db", () => specOf("db", [DATA]));
+      cluster.reach(cluster.move("data", "b"), FINISHING);
+      if (!isBegun) pin(cluster, image);
+      cluster.lose("a");
+      rest(cluster);
+      cluster.nowMs += 599_000;
+      cluster.newLeader();
+      rest(cluster);
+      assert.ok(!isPaused(cluster.service("db").updateStatus));
+      cluster.nowMs += 1_000;
+      rest(cluster);
+      assert.match(cluster.service("db").updateStatus?.message ?? "", /^update paused because db.1 has not run since/);
+      cluster.bringBack("a");
+      cluster.settle();
+      assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
+    }
+});
+
 test("the update lasts until the task has moved, and monitors it there", () => {
   for (const image of IMAGES) {
     const cluster = blocked(image);
