@@ -2,9 +2,10 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { cleanPath } from "../../../proto/base/path.ts";
+import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { Overlap, Write } from "../../volumes/shared-data.ts";
 
-const IMAGE = /(^|\/)(postgres|postgis|pgvector|timescaledb|mysql|mariadb|percona|percona-server|mongo)([:@][^/]*)?$/;
+const REPOSITORY = /\/(postgres|postgis|pgvector|timescaledb|mysql|mariadb|percona|percona-server|mongo)$/;
 /** These images start their server if the first argument is absent or a flag. */
 const SERVER_ARGUMENT = /^(|-.*|postgres|mysqld|mariadbd|mongod)$/;
 /** Flags that set the data directory, or name a file that may. */
@@ -22,8 +23,8 @@ export function isSameDatabase({ ours, theirs }: Overlap): boolean {
 function databaseDirectoryOf({ mount, spec }: Write): string | undefined {
   const { args, command, env, image, mounts } = spec.task.container;
   const line = [...command, ...args];
-  if (!IMAGE.test(image) || !SERVER_ARGUMENT.test(line[0] ?? "") || line.some((each) => DIRECTORY_FLAG.test(each)))
-    return undefined;
+  if (!REPOSITORY.test(repositoryOfImage(image) ?? "")) return undefined;
+  if (!SERVER_ARGUMENT.test(line[0] ?? "") || line.some((each) => DIRECTORY_FLAG.test(each))) return undefined;
   const target = cleanPath(mount.target);
   const custom = env.findLast((each) => each.startsWith("PGDATA="))?.slice("PGDATA=".length);
   const nested = mounts.map((each) => cleanPath(each.target)).filter((each) => each.startsWith(`${target}/`));

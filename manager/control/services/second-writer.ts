@@ -2,7 +2,9 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { cleanPath } from "../../../proto/base/path.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { templateFieldsOf } from "../../../proto/model/task/template.ts";
@@ -26,13 +28,14 @@ function isTwin({ ours, theirs }: Overlap): boolean {
   const { env, mounts } = ours.spec.task.container;
   // Equal templates can give each service its own directory.
   const paths = env.filter((each) => each.includes(ours.mount.target));
-  const fields = [...paths, ...mounts.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
+  const inside = mounts.filter(({ target }) => `${cleanPath(target)}/`.startsWith(`${cleanPath(ours.mount.target)}/`));
+  const fields = [...paths, ...inside.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
   if (fields.some((field) => /^(Service|Task\.(ID|Name))/.test(field))) return false;
   return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
 }
 
-function repositoryOf({ spec }: Write): string {
-  return spec.task.container.image.replace(/(:[^/@]*)?(@.*)?$/, "");
+function repositoryOf({ spec }: Write): string | undefined {
+  return repositoryOfImage(spec.task.container.image);
 }
 
 export function secondWriterText({ ours, theirs }: Overlap): string {

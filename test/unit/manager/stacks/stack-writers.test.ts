@@ -206,6 +206,17 @@ test("database servers that may each have their own directory can share a mount"
   }
 });
 
+test("a renamed service is recognized despite a volume of its own elsewhere, or a longer name for its image", async () => {
+  for (const target of ["/files-logs", "/files/data"]) {
+    const mounts = [{ target: "/files" }, { target, source: "own-{{.Service.Name}}" }].map((each) =>
+      Mount.create({ ...DATA, ...each }),
+    );
+    const { control } = await deployed(configured("db", DATA, { image: "app:1", mounts }));
+    const created = control.createService(configured("new", DATA, { image: "docker.io/library/app:2", mounts }), LOCAL);
+    await (target === "/files/data" ? created : assert.rejects(created, /service db also writes to volume data/));
+  }
+});
+
 test("with a bind mount and another image, only a database counts as renamed", async () => {
   const bind = { type: Mount_Type.BIND, source: "/srv", target: "/var/lib/mysql" };
   const inUtc = (name: string, image: string): StackService => configured(name, bind, { image, env: ["TZ=UTC"] });
