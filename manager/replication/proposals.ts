@@ -136,17 +136,15 @@ export class Proposals {
 
   /** Reports appended proposals as ambiguous and queued ones as dropped. */
   giveUp(reason: string): void {
-    const flights = this.#flights;
-    const queue = this.#queue;
-    if (flights.length === 0 && queue.length === 0) return;
-    this.#flights = [];
-    this.#queue = [];
-    this.#bytes = 0;
+    const flights = this.#flights.splice(0);
+    this.#release(flights);
     const last = flights.at(-1);
-    if (last !== undefined) this.#unknown = { index: last.index, term: last.term };
-    const dropped = this.#dropped(reason);
+    if (last !== undefined) {
+      this.#unknown = { index: last.index, term: last.term };
+      this.#dropped(reason);
+    }
     for (const each of flights) each.resolve({ kind: "ambiguous", reason });
-    for (const each of queue) each.resolve(dropped);
+    this.dropQueued(reason);
   }
 
   /** Abandons all proposals if the oldest has timed out. */

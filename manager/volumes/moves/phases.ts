@@ -80,14 +80,17 @@ function copying(tx: WriteTx, { group, move, target }: Checked, run: MoveRun): S
       { what: pending.what, from: Math.max(from, countedFrom(pending.changedAtMs, run)), limitMs: TASKS_MAX_MS },
       run,
     );
-  const left = move.volumes.find((name) => isLeftByMove(tx, copyOn(tx, target, name)));
-  const retirement = left && `${move.targetHostname} to retire its earlier copy of volume ${left}`;
-  const needed = move.phase === COPYING ? indispensable(tx, group) : retirement;
+  const needed = move.phase === COPYING ? indispensable(tx, group) : pendingRetirement(tx, move, target);
   if (needed !== undefined) return waitFor(move, { what: needed, from, limitMs: TASKS_MAX_MS }, run);
   const isBehind =
     now - move.phaseAtMs > LONG_ROUND_MS && move.rounds < ROUNDS_MAX && tasksOnSource(tx, move).length > 0;
   if (move.phase === COPYING && !isBehind) return next({ ...inPhase(move, STOPPING, now), stoppedAtMs: now });
   return next(withNewRound(tx, { ...inPhase(move, COPYING, now), rounds: move.rounds + 1 }, newId));
+}
+
+function pendingRetirement(tx: ReadTx, move: NormalizedVolumeMove, target: NormalizedNode): string | undefined {
+  const left = move.volumes.find((name) => isLeftByMove(tx, copyOn(tx, target, name)));
+  return left && `${move.targetHostname} to retire its earlier copy of volume ${left}`;
 }
 
 function stopping(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): Step {
