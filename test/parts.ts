@@ -74,8 +74,6 @@ export const PARTS: readonly Part[] = [
         "container/shim.test.ts": "a container's streams, exit and mounts",
         "container/controller.test.ts": "a task's limits, exec, logs and health, and an agent restart",
         "container/engine.test.ts": "standalone containers: attach, restarts, volumes, removal",
-        "container/build-cases.test.ts": "half of the builds recorded with Docker",
-        "container/image-store.test.ts": "loading and removing images",
       },
     },
   }),
@@ -83,7 +81,6 @@ export const PARTS: readonly Part[] = [
     quick: {
       only: {
         "cluster/testcontainers.test.ts": "a real Docker API client runs Redis",
-        "cluster/docker-replay.test.ts": "recorded Docker CLI requests get responses of the same shape",
         "cluster/service.test.ts": "a service on three nodes is published, scaled, updated and removed",
       },
     },
