@@ -141,13 +141,13 @@ function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: Normaliz
 
 /**
  * Slots that are not serving are replaced first, and those on the last working version last. A canary goes to a slot
- * that can run it, preferably an earlier canary's.
+ * that can run it, preferably the latest canary's, which a rotated secret would otherwise spread.
  */
 function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedService): number {
   const turn = isServing(current) ? 1 : 0;
   const hasWorked = sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec);
   if ((service.updateStatus?.canary ?? 0) === 0) return hasWorked ? 2 * turn : turn;
-  if (!hasWorked) return -1;
+  if (!hasWorked) return -1 - current.specVersion;
   return !wasAssigned(current) || isOnUnavailableNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
 }
 

@@ -246,6 +246,24 @@ test("a second canary replaces the first instead of joining it", async () => {
   assert.equal(cluster.images(), "good:1 good:1 good:3");
 });
 
+test("a canary replaces the latest of several earlier ones", async () => {
+  const cluster = await running();
+  await cluster.update([image("good:2")], { canary: 2 });
+  cluster.pass(20);
+  // The first slot begins to go back, so the next canary takes the second.
+  await cluster.update([image("good:1")]);
+  cluster.fake.run();
+  await cluster.update([image("good:3")], { canary: 1 });
+  cluster.pass(20);
+  const first = cluster.fake.running(cluster.web.id).find(({ slot }) => slot === 1);
+  cluster.fake.report(first ?? assert.fail(), TaskState.FAILED);
+  cluster.pass(20);
+  assert.equal(cluster.images(), "good:1 good:2 good:3");
+  await cluster.update([image("good:4")], { canary: 1 });
+  cluster.pass(20);
+  assert.equal(cluster.images(), "good:1 good:2 good:4");
+});
+
 test("a canary is rejected when the version for the other tasks has lost its network", async () => {
   const cluster = await running(on("old"));
   for (const change of [replicas(0), on("new")]) {
