@@ -60,6 +60,7 @@ export class ServiceChecks {
       .filter(
         (task) =>
           this.#taken.has(task.id) &&
+          task.kept === undefined &&
           task.specVersion === service.specVersion &&
           isComingOrUp(task) &&
           task.status.state < TaskState.RUNNING &&
