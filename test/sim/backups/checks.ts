@@ -35,6 +35,8 @@ export class BackupChecks {
   readonly #restored = new Map<string, string>();
   /** IDs of the tasks and restores whose node has been down, where nothing can be stopped. */
   readonly #unreachable = new Set<string>();
+  /** IDs of the restores that completed a recovery. */
+  readonly #recovered = new Set<string>();
   #unrecovered: readonly string[] = [];
   #installing: readonly VolumeRestore[] = [];
   #version = 0;
@@ -104,7 +106,8 @@ export class BackupChecks {
     const title = `task ${task.id} starts on volume ${volume} on ${nodeId}`;
     const restored = this.#restored.get(volume);
     if (this.#failed.has(dataId)) fail(`${title}, which has the data of the failed restore ${dataId}`);
-    if (this.#unrecovered.includes(volume)) fail(`${title} before its recovery`);
+    // A restored state may await a recovery that the lost cluster has completed.
+    if (this.#unrecovered.includes(volume) && !this.#recovered.has(dataId)) fail(`${title} before its recovery`);
     if (restored === dataId) this.#situations["tasks started on restored data"] += 1;
     else if (restored !== undefined && !this.#unreachable.has(task.id))
       fail(`${title}, which lacks the data of restore ${restored}`);
@@ -130,7 +133,8 @@ export class BackupChecks {
     } else if (phase === Phase.COMPLETE) {
       if (!this.#installed.has(id)) fail(`restore ${id} is complete, but no node has installed it`);
       this.#restored.set(volume, id);
-      const kind = this.#unrecovered.includes(volume) ? "by a recovery" : stop ? "with --stop" : "without --stop";
+      if (this.#unrecovered.includes(volume)) this.#recovered.add(id);
+      const kind = this.#recovered.has(id) ? "by a recovery" : stop ? "with --stop" : "without --stop";
       this.#situations[`restores ${kind}`] += 1;
       if (before?.elections !== elections()) this.#situations["restores that outlasted a leader"] += 1;
     }
