@@ -32,7 +32,7 @@ export class ServiceChecks {
     const isHeld = restoreHoldOf(view) !== undefined;
     if (isHeld && !this.#wasHeld) this.#well.clear();
     this.#wasHeld = isHeld;
-    const tasks = view.tasks.all();
+    const tasks = view.tasks.all().filter(({ kept }) => kept === undefined);
     const taken = tasks.filter(
       (task) => !this.#known.has(task.id) && task.cause === UPDATE_CAUSE && this.#well.has(slotKey(task)),
     );

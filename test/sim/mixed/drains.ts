@@ -73,6 +73,8 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   if (node === undefined || node.spec.drainForce || node.status.state === NodeStatus_State.DOWN) return undefined;
   // `volume restore --stop` stops the task whether or not a drain has given it a successor.
   if (awaitedRestore(view, task) !== undefined) return undefined;
+  // A rollback withdraws a successor whose predecessor is still serving.
+  if (view.tasks.bySlot(task).some((other) => other.id === task.replaces && isServing(other))) return undefined;
   return view.tasks
     .bySlot(task)
     .find(({ cause, desiredState }) => wantsToRun(desiredState) && ["drain", "rebalance"].includes(cause));
