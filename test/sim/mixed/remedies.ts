@@ -3,7 +3,8 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { isLost } from "../../../manager/volumes/backups/restores.ts";
 import { copyId, isHome } from "../../../manager/volumes/copies.ts";
-import { relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
+import { activationErrorOf, relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
+import { adviceFor } from "../../../manager/volumes/remedies/remedies.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -56,6 +57,15 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
     },
     repair: async ({ control, store }) => {
       const view = store.view();
+      // A restored state still activates the target of a move that was undone after the backup.
+      for (const target of isStateRestored ? view.volumes.all().filter(awaitsActivation) : []) {
+        const { name } = target;
+        const source = view.volumes.byName(name).find(({ disk }) => disk?.state === VolumeDisk_State.SEALED);
+        if (source === undefined || activationErrorOf(view, target) !== "the staged copy does not exist") continue;
+        const advice = adviceFor(view, target);
+        if (!advice.includes(`volume use ${name} ${source.hostname}`)) fail(`no way back to the source: ${advice}`);
+        await control.useVolume({ name, nodeRef: source.nodeId, serviceRef: "", force: false }, LOCAL);
+      }
       const active =
         restoreHoldOf(view) ??
         view.nodes.all().find(({ id, volumesUnreported }) => volumesUnreported && nodes.has(id)) ??
