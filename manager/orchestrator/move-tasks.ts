@@ -29,6 +29,7 @@ import { NO_RESTARTS, newTask, replaceTask, stopTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
+import { withSlotRetried } from "./update/status.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -92,7 +93,10 @@ export class MoveTasksPass implements Pass {
       outgoing?.id === old.id && !isPlaceholder(current) && !wasAssigned(current) && current.status.error !== "";
     if (isAlone ? like === undefined && isOutdated(tx, old, service) : !hasStuckSuccessor) return true;
     const id = this.#newId();
-    if (!tx.fits(limit, [current, { ...old, id }])) return false;
+    // An update that skipped the slot relied on that successor to start later.
+    const retried = hasStuckSuccessor ? withSlotRetried(service, old) : undefined;
+    if (!tx.fits(limit, [current, { ...old, id }, retried ?? current])) return false;
+    if (retried !== undefined) tx.services.update(retried);
     if (hasStuckSuccessor) tx.tasks.remove(current.id);
     const { restarts, restartedAtMs } = old;
     const options = { id, now, delayMs: 0, restarts: { restarts, restartedAtMs }, cause: PLACEHOLDER_CAUSE };

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { NodeSpec_Availability, UpdateConfig_FailureAction, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { isCompleted, isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { COMPLETE, COPYING, FAILED, FINISHING, MoveCluster, STOPPING } from "../../../../support/move-cluster.ts";
@@ -116,6 +116,23 @@ test("the update lasts until the task has moved, and monitors it there", () => {
     assert.match(cluster.service("db").updateStatus?.message ?? "", /paused due to failure/);
   }
 });
+
+for (const outcome of ["completed", "cancelled"])
+  test(`a slot that an update skipped on a drained node is updated after a ${outcome} move`, () => {
+    const cluster = new MoveCluster(VolumePolicy.WAIT);
+    cluster.setAvailability(cluster.start("db", [DATA]).nodeId, NodeSpec_Availability.DRAIN);
+    const failureAction = UpdateConfig_FailureAction.CONTINUE;
+    cluster.updateService("db", (spec) => ({ ...spec, update: { ...spec.update, failureAction } }));
+    cluster.forceUpdate("db");
+    cluster.settle();
+    assert.match(cluster.service("db").updateStatus?.message ?? "", /completed except for/);
+    cluster.reach(cluster.move("data", "b"), outcome === "completed" ? COMPLETE : COPYING);
+    if (outcome === "cancelled") cluster.cancel("data");
+    cluster.setAvailability("a", NodeSpec_Availability.ACTIVE);
+    cluster.settle();
+    assert.equal(cluster.first("db").spec.forceUpdate, 1);
+    assert.equal(cluster.service("db").updateStatus?.message, "update completed");
+  });
 
 /** The update has paused because its task stays in that state. */
 function pausedIn(state: TaskState): MoveCluster {
