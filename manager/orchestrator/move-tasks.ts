@@ -29,7 +29,7 @@ import { NO_RESTARTS, newTask, replaceTask, stopTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
-import { withSlotRetried } from "./update/status.ts";
+import { retrySlot } from "./update/retry-slot.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -86,18 +86,22 @@ export class MoveTasksPass implements Pass {
     const slot = slotOf(tx, old);
     if (slot === undefined || old.slot === 0) return true;
     const { current, outgoing } = slot;
-    if (isSuspended(slot, service) && wasAssigned(current)) return stopTask(tx, current, limit);
+    if (isSuspended(slot, service) && wasAssigned(current)) {
+      if (!tx.fits(limit, [service, current])) return false;
+      retrySlot(tx, service, slot);
+      return stopTask(tx, current, limit);
+    }
     const like = heldVersionOf(tx, { old, service });
     const isAlone = current.id === old.id && outgoing === undefined;
     const hasStuckSuccessor =
       outgoing?.id === old.id && !isPlaceholder(current) && !wasAssigned(current) && current.status.error !== "";
     if (isAlone ? like === undefined && isOutdated(tx, old, service) : !hasStuckSuccessor) return true;
     const id = this.#newId();
-    // An update that skipped the slot relied on that successor to start later.
-    const retried = hasStuckSuccessor ? withSlotRetried(service, old) : undefined;
-    if (!tx.fits(limit, [current, { ...old, id }, retried ?? current])) return false;
-    if (retried !== undefined) tx.services.update(retried);
-    if (hasStuckSuccessor) tx.tasks.remove(current.id);
+    if (!tx.fits(limit, [service, current, { ...old, id }])) return false;
+    if (hasStuckSuccessor) {
+      retrySlot(tx, service, slot);
+      tx.tasks.remove(current.id);
+    }
     const { restarts, restartedAtMs } = old;
     const options = { id, now, delayMs: 0, restarts: { restarts, restartedAtMs }, cause: PLACEHOLDER_CAUSE };
     tx.tasks.create(newTask(tx, service, { ...options, slot: old.slot, replaces: old.id, like }));

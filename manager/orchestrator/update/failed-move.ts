@@ -6,6 +6,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
+import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { pendingReturnOf } from "../../placement/move-pause.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { paused, withUpdateStarted } from "./status.ts";
@@ -21,7 +22,7 @@ export function afterFailedMove(
   const { sinceMs, task } = pending;
   const isBegun = isUpdateInProgress(service.updateStatus);
   // Scaling changes the version too, but starts no update.
-  if (!isBegun && equalValues(task.spec, service.spec.task)) return { service };
+  if (!isBegun && equalValues(task.spec, service.spec.task) && !isOutdated(tx, task, service)) return { service };
   const begun = isBegun ? service : withUpdateStarted(service, now);
   const deadline = sinceMs + currentPlan(begun).progressDeadlineMs;
   if (now < deadline) return deadline === Infinity ? { service } : { service, deadline };

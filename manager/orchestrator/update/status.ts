@@ -5,7 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { never } from "../../../proto/base/assert.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
-import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import {
@@ -78,15 +78,6 @@ function withExcused(service: NormalizedService, { excused }: UpdateView): Norma
   const { updateStatus: status } = service;
   if (status === undefined || excused.length === 0) return service;
   return withStatus(service, { ...status, forgivenSlots: [...status.forgivenSlots, ...excused] });
-}
-
-/** Forgets that the task's slot failed or was excused, so that it is updated again. Undefined if it was neither. */
-export function withSlotRetried(service: NormalizedService, task: NormalizedTask): NormalizedService | undefined {
-  const { updateStatus: status } = service;
-  const isOther = (label: string): boolean => label !== slotLabel(task);
-  if (status === undefined || [...status.failedSlots, ...status.forgivenSlots].every(isOther)) return undefined;
-  const failedSlots = status.failedSlots.filter(isOther);
-  return withStatus(service, { ...status, failedSlots, forgivenSlots: status.forgivenSlots.filter(isOther) });
 }
 
 /** Pauses the update after its canary, until the user promotes it or rolls back. */

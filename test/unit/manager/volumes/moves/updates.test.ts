@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { resumed } from "../../../../../manager/control/services/steer-update.ts";
 import { NodeSpec_Availability, UpdateConfig_FailureAction, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { isCompleted, isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -151,6 +152,20 @@ test("the old version moves although a paused update has left a successor beside
   cluster.reach(cluster.move("data", "b"), COMPLETE);
   const { nodeId, spec } = cluster.first("db");
   assert.deepEqual([nodeId, spec.forceUpdate, isPaused(cluster.service("db").updateStatus)], ["b", 0, true]);
+});
+
+test("a resumed update replaces the task whose successor a cancelled move has withdrawn", () => {
+  const cluster = pausedIn(TaskState.PREPARING);
+  cluster.reach(cluster.move("data", "b"), COPYING);
+  cluster.cancel("data");
+  cluster.fate = () => undefined;
+  cluster.settle();
+  const service = cluster.service("db");
+  cluster.commit((tx) =>
+    tx.services.update({ ...service, updateStatus: resumed(service.updateStatus ?? assert.fail()) }),
+  );
+  cluster.settle();
+  assert.equal(cluster.first("db").spec.forceUpdate, 1);
 });
 
 test("a move that waits for the task of a paused update says so at once", () => {
