@@ -73,9 +73,9 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   if (node === undefined || node.spec.drainForce || node.status.state === NodeStatus_State.DOWN) return undefined;
   // `volume restore --stop` stops the task whether or not a drain has given it a successor.
   if (awaitedRestore(view, task) !== undefined) return undefined;
-  // A rollback withdraws a successor whose predecessor is still serving.
-  if (view.tasks.bySlot(task).some((other) => other.id === task.replaces && isServing(other))) return undefined;
-  return view.tasks
-    .bySlot(task)
+  // An update or a rollback stops one of a slot's two running tasks, and the successor is for the other.
+  const tasks = view.tasks.bySlot(task);
+  return tasks
+    .filter(({ replaces }) => !tasks.some((other) => other.id === replaces && isServing(other)))
     .find(({ cause, desiredState }) => wantsToRun(desiredState) && ["drain", "rebalance"].includes(cause));
 }
