@@ -89,6 +89,9 @@ function lockFile(stateDir: string): LockFile {
       await rm(path, { force: true });
       await syncDirectory(dirname(path));
     },
+    sync: async () => {
+      if (existsSync(dirname(path))) await syncDirectory(dirname(path));
+    },
   };
 }
 

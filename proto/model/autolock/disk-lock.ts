@@ -16,6 +16,8 @@ export interface LockFile {
   read(): Promise<string | undefined>;
   write(text: string): Promise<void>;
   remove(): Promise<void>;
+  /** Makes an interrupted change durable, if `read` already shows it. */
+  sync(): Promise<void>;
 }
 
 /** Calls that change the file must not overlap. In all methods, an empty unlock key means that autolock is off. */
@@ -40,6 +42,8 @@ export class DiskLock {
 
   /** Reads the file, and forgets all keys. Throws FailedPrecondition if it is corrupt. */
   async load(): Promise<void> {
+    // Otherwise a power failure could take away the keys of files that are written from now on.
+    await this.#file.sync();
     const text = await this.#file.read();
     this.#set("", []);
     if (text === undefined) return;

@@ -29,6 +29,7 @@ export function autolock(world: World, identities: ReadonlyMap<string, Identity>
   const keys = [""];
   /** Generations by node ID. */
   const confirmed = new Map<string, number>();
+  const unsynced = new Set<string>();
   let unlocks = 0;
   const look = (view: ReadTx): void => {
     const { generation, key } = autolockOf(view);
@@ -45,8 +46,8 @@ export function autolock(world: World, identities: ReadonlyMap<string, Identity>
     await control.updateCluster({ ...request, spec: { ...spec, autolock: isOn } }, LOCAL);
   };
   const unlock: ManagerHooks["unlock"] = async ({ dir, disk, process: { clock, name } }, signal) => {
-    const lock = new DiskLock(lockFile(disk), random);
-    await lock.load();
+    const lock = new DiskLock(lockFile(disk, name, unsynced), random);
+    await lock.load().catch(unwritable);
     const keyRing = await readText(disk, `${dir}/keys.json`);
     const retained = keys.slice(confirmed.get(name));
     if (keyRing !== undefined && !retained.includes("") && !(lock.isLocked && isEnvelope(keyRing)))
@@ -56,10 +57,7 @@ export function autolock(world: World, identities: ReadonlyMap<string, Identity>
       await clock.sleep(random.float() ** 3 * UNLOCK_MAX_MS, signal);
       if (!retained.some((key) => opens(lock, key))) fail(`the disk of ${name} needs a discarded unlock key`);
       unlocks += 1;
-    } else if (keyRing === undefined)
-      await lock.create(keys.at(-1) ?? "").catch((error: unknown) => {
-        throw new SwarmError("Unavailable", "the lock file cannot be written", { cause: error });
-      });
+    } else if (keyRing === undefined) await lock.create(keys.at(-1) ?? "").catch(unwritable);
     return lock;
   };
   const run: ManagerHooks["run"] = (daemon, signal) => {
@@ -91,6 +89,12 @@ export function autolock(world: World, identities: ReadonlyMap<string, Identity>
     isRetrying: isPending,
     restProblem: (view) => (isPending(view) ? "a manager has not applied the unlock key" : undefined),
   };
+}
+
+function unwritable(error: unknown): never {
+  throw isSwarmError(error)
+    ? error
+    : new SwarmError("Unavailable", "the lock file cannot be written", { cause: error });
 }
 
 function isPending(view: ReadTx): boolean {

@@ -5,11 +5,17 @@ import type { LockFile } from "../../../../proto/model/autolock/disk-lock.ts";
 
 const DIR = "/state/node";
 
-export function lockFile(disk: Disk): LockFile {
+/** `unsynced` outlives the process, and names the machines whose directory has changed since its last sync. */
+export function lockFile(disk: Disk, name: string, unsynced: Set<string>): LockFile {
   const path = `${DIR}/autolock`;
   const draft = `${path}.tmp`;
+  const sync = async (): Promise<void> => {
+    if (unsynced.has(name)) await disk.syncDir(DIR);
+    unsynced.delete(name);
+  };
   return {
     path,
+    sync,
     read: () => readText(disk, path),
     write: async (text) => {
       await disk.makeDir(DIR);
@@ -18,10 +24,14 @@ export function lockFile(disk: Disk): LockFile {
       await file.write(Buffer.from(text), 0);
       await file.sync();
       await file.close();
+      unsynced.add(name);
       await disk.rename({ from: draft, to: path });
-      await disk.syncDir(DIR);
+      await sync();
     },
-    remove: () => disk.remove(path).then(() => disk.syncDir(DIR)),
+    remove: () => {
+      unsynced.add(name);
+      return disk.remove(path).then(sync);
+    },
   };
 }
 

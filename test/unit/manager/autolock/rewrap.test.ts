@@ -41,6 +41,7 @@ function fileOn(disk: SimDisk, path: string): LockFile {
       await disk.remove(path);
       await disk.syncDir("/state/node");
     },
+    sync: () => disk.syncDir("/state/node"),
   };
 }
 
@@ -189,6 +190,17 @@ for (const [name, [from, to]] of Object.entries(CHANGES))
       }
       assert.deepEqual(seen, new Set([from, to]));
     });
+
+test("a lock file that was loaded survives a power failure, although its writer died before syncing it", async () => {
+  const disk = new SimDisk();
+  await (await disk.open(LOCK, "create")).writeDurably(Buffer.from(`${"ab".repeat(32)}\n`), 0);
+  const lock = new DiskLock(fileOn(disk, LOCK), random);
+  await lock.load();
+  const stored = lock.wrap("PRIVATE KEY");
+  disk.restart("lose", random);
+  await lock.load();
+  assert.equal(lock.unwrap(stored, NODE_KEY), "PRIVATE KEY");
+});
 
 test("without the lock's keys, the log is refused and the history is left alone", async () => {
   const { disk } = await Files.create(OLD);
