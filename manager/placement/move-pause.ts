@@ -1,18 +1,20 @@
 // Decides when a volume move holds back a service's update. The scheduler then places tasks by their own spec.
 
+import { equalValues } from "../../proto/base/equal.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isPaused } from "../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { hasMoveFailed, isPausing } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
+import { revisionsOf } from "../store/revisions.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**
  * Whether a move keeps the service's tasks at their versions: while they are stopped and, if it fails, until they run on
- * the source again. A later change of the service ends that wait, because it may be what lets them start.
+ * the source again.
  */
 export function isPausedByMove(tx: ReadTx, service: NormalizedService): boolean {
-  return movesOf(tx, service).some(isPausing) || pendingReturnOf(tx, service) !== undefined;
+  return movesOf(tx, service).some((move) => isPausing(move) || returningTaskOf(tx, service, move) !== undefined);
 }
 
 /** Returns a task of an earlier version that has not run since its move failed, with the time of that failure. */
@@ -20,16 +22,38 @@ export function pendingReturnOf(
   tx: ReadTx,
   service: NormalizedService,
 ): { readonly task: NormalizedTask; readonly sinceMs: number } | undefined {
-  for (const { committed, phaseAtMs, stoppedAtMs } of movesOf(tx, service).filter(hasMoveFailed)) {
-    const isChanged = service.meta.updatedAtMs > phaseAtMs && !isPaused(service.updateStatus);
-    if (committed || stoppedAtMs === 0 || isChanged) continue;
-    const task = tx.tasks
-      .byService(service.id)
-      .filter(({ desiredState, status }) => wantsToRun(desiredState) && status.state < TaskState.RUNNING)
-      .find(({ meta, specVersion }) => meta.createdAtMs >= stoppedAtMs && specVersion !== service.specVersion);
-    if (task !== undefined) return { task, sinceMs: phaseAtMs };
+  for (const move of movesOf(tx, service)) {
+    const task = returningTaskOf(tx, service, move);
+    if (task !== undefined) return { task, sinceMs: move.phaseAtMs };
   }
   return undefined;
+}
+
+function returningTaskOf(
+  tx: ReadTx,
+  service: NormalizedService,
+  move: NormalizedVolumeMove,
+): NormalizedTask | undefined {
+  const { committed, stoppedAtMs } = move;
+  if (!hasMoveFailed(move) || committed || stoppedAtMs === 0 || isReleased(tx, service, move)) return undefined;
+  return tx.tasks
+    .byService(service.id)
+    .filter(({ desiredState, status }) => wantsToRun(desiredState) && status.state < TaskState.RUNNING)
+    .find(({ meta, specVersion }) => meta.createdAtMs >= stoppedAtMs && specVersion !== service.specVersion);
+}
+
+/** The wait ends if there is nothing to return to, and with a new task spec, which may be what lets the tasks start. */
+function isReleased(
+  tx: ReadTx,
+  service: NormalizedService,
+  { phaseAtMs, sourceNodeId: nodeId, volumes }: NormalizedVolumeMove,
+): boolean {
+  const isCurrent = (name: string): boolean =>
+    tx.volumes.byName(name).some((copy) => copy.nodeId === nodeId && !copy.stale);
+  if (tx.nodes.get(nodeId) === undefined || !volumes.every(isCurrent)) return true;
+  if (service.meta.updatedAtMs <= phaseAtMs || isPaused(service.updateStatus)) return false;
+  const before = revisionsOf(tx, service.id).find(({ meta }) => meta.createdAtMs <= phaseAtMs);
+  return !equalValues(before?.spec.task, service.spec.task);
 }
 
 function movesOf(tx: ReadTx, { spec }: NormalizedService): readonly NormalizedVolumeMove[] {

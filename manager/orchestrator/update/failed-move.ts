@@ -24,7 +24,8 @@ export function afterFailedMove(
   // Scaling changes the version too, but starts no update.
   if (!isBegun && equalValues(task.spec, service.spec.task) && !isOutdated(tx, task, service)) return { service };
   const begun = isBegun ? service : withUpdateStarted(service, now);
-  const deadline = sinceMs + currentPlan(begun).progressDeadlineMs;
+  // A resumed update waits again.
+  const deadline = Math.max(sinceMs, service.meta.updatedAtMs) + currentPlan(begun).progressDeadlineMs;
   if (now < deadline) return deadline === Infinity ? { service } : { service, deadline };
   const cause = task.status.error === "" ? "" : `: ${task.status.error}`;
   return {

@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { resumed } from "../../../../../manager/control/services/steer-update.ts";
+import { forgetVolume } from "../../../../../manager/control/volumes/forget.ts";
+import { addRevision } from "../../../../../manager/store/revisions.ts";
 import { NodeSpec_Availability, UpdateConfig_FailureAction, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { isCompleted, isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -20,6 +22,15 @@ function pin(cluster: MoveCluster, image: string): void {
   const { task, ...spec } = specOf("db", [DATA], { constraints: ["node.id==b"] });
   cluster.nowMs += 1_000;
   cluster.updateService("db", () => ({ ...spec, task: { ...task, container: { ...task.container, image } } }));
+  const revision = { id: `at-${cluster.nowMs}`, author: "", action: "update" };
+  cluster.commit((tx) => tx.services.update(addRevision(tx, cluster.service("db"), revision)));
+}
+
+function resume(cluster: MoveCluster): void {
+  const service = cluster.service("db");
+  cluster.commit((tx) =>
+    tx.services.update({ ...service, updateStatus: resumed(service.updateStatus ?? assert.fail()) }),
+  );
 }
 
 function pinnedToA(): MoveCluster {
@@ -102,6 +113,59 @@ test("an update pauses at its deadline if the task cannot return, and the old ve
     }
 });
 
+/** The move has stopped the task and failed, because the source is down. */
+function stranded(): MoveCluster {
+  const cluster = blocked("db:2");
+  cluster.reach(cluster.move("data", "b"), STOPPING);
+  cluster.run();
+  cluster.lose("a");
+  rest(cluster);
+  cluster.nowMs += 1_000;
+  return cluster;
+}
+
+test("a new label does not keep the task from returning to the source", () => {
+  const cluster = stranded();
+  cluster.updateService("db", (spec) => ({ ...spec, labels: { team: "shop" } }));
+  rest(cluster);
+  cluster.bringBack("a");
+  cluster.settle();
+  assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
+});
+
+test("a resumed update waits for the source again", () => {
+  const cluster = stranded();
+  cluster.settle();
+  assert.ok(isPaused(cluster.service("db").updateStatus));
+  resume(cluster);
+  rest(cluster);
+  assert.ok(isUpdateInProgress(cluster.service("db").updateStatus));
+  cluster.bringBack("a");
+  cluster.settle();
+  assert.deepEqual(whereAndWhat(cluster), ["a", "db:1"]);
+});
+
+test("a new task spec ends the wait for the source", () => {
+  const cluster = stranded();
+  cluster.updateService("db", ({ task, ...spec }) => ({
+    ...spec,
+    task: { ...task, placement: specOf("db", []).task.placement },
+  }));
+  rest(cluster);
+  assert.ok(
+    cluster.view.tasks
+      .byService("db")
+      .some(({ desiredState, spec }) => desiredState <= TaskState.RUNNING && spec.container.image === "db:2"),
+  );
+});
+
+test("forgetting the volume ends the wait for the source", () => {
+  const cluster = stranded();
+  cluster.commit((tx) => forgetVolume(tx, { name: "data", nodeRef: "", dryRun: false }));
+  cluster.run();
+  assert.ok(cluster.view.tasks.byNode("b").some(({ desiredState }) => desiredState <= TaskState.RUNNING));
+});
+
 test("the update lasts until the task has moved, and monitors it there", () => {
   for (const image of IMAGES) {
     const cluster = blocked(image);
@@ -160,10 +224,7 @@ test("a resumed update replaces the task whose successor a cancelled move has wi
   cluster.cancel("data");
   cluster.fate = () => undefined;
   cluster.settle();
-  const service = cluster.service("db");
-  cluster.commit((tx) =>
-    tx.services.update({ ...service, updateStatus: resumed(service.updateStatus ?? assert.fail()) }),
-  );
+  resume(cluster);
   cluster.settle();
   assert.equal(cluster.first("db").spec.forceUpdate, 1);
 });
