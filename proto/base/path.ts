@@ -9,3 +9,9 @@ export function cleanPath(path: string): string {
   }
   return `/${parts.join("/")}`;
 }
+
+/** Whether the path is the directory, or below it. */
+export function isWithin(path: string, directory: string): boolean {
+  const parent = cleanPath(directory);
+  return parent === "/" || `${cleanPath(path)}/`.startsWith(`${parent}/`);
+}

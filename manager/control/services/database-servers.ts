@@ -1,7 +1,7 @@
 // Recognizes the common database servers, of which no two can share a data directory, whatever their other settings.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { cleanPath } from "../../../proto/base/path.ts";
+import { cleanPath, isWithin } from "../../../proto/base/path.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { Overlap, Write } from "../../volumes/shared-data.ts";
 
@@ -29,7 +29,7 @@ function databaseDirectoryOf({ mount, spec }: Write): string | undefined {
   const custom = env.findLast((each) => each.startsWith("PGDATA="))?.slice("PGDATA=".length);
   const nested = mounts.map((each) => cleanPath(each.target)).filter((each) => each.startsWith(`${target}/`));
   if (custom !== undefined) {
-    const isIn = (parent: string): boolean => `${cleanPath(custom)}/`.startsWith(`${parent}/`);
+    const isIn = (parent: string): boolean => isWithin(custom, parent);
     return isIn(target) && !nested.some(isIn) && !custom.includes("{{") ? cleanPath(custom) : undefined;
   }
   // It holds one directory for each major version.

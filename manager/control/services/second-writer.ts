@@ -2,7 +2,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { cleanPath } from "../../../proto/base/path.ts";
+import { isWithin } from "../../../proto/base/path.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -28,7 +28,7 @@ function isTwin({ ours, theirs }: Overlap): boolean {
   const { env, mounts } = ours.spec.task.container;
   // Equal templates can give each service its own directory.
   const paths = env.filter((each) => each.includes(ours.mount.target));
-  const inside = mounts.filter(({ target }) => `${cleanPath(target)}/`.startsWith(`${cleanPath(ours.mount.target)}/`));
+  const inside = mounts.filter(({ target }) => isWithin(target, ours.mount.target));
   const fields = [...paths, ...inside.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
   if (fields.some((field) => /^(Service|Task\.(ID|Name))/.test(field))) return false;
   return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
