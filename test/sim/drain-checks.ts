@@ -4,10 +4,12 @@ import type { ReadTx } from "../../manager/store/tx.ts";
 import { awaitedRestore } from "../../manager/volumes/backups/restores.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPausing } from "../../proto/model/volume/move.ts";
+import { mountsAny } from "../../proto/model/volume/storage.ts";
 
 export class DrainChecks {
   #version = 0;
@@ -51,5 +53,8 @@ function isStranded(view: ReadTx, task: NormalizedTask): boolean {
 /** The successor gets its node when the volume is ready. */
 function isStoppedForVolume(view: ReadTx, task: NormalizedTask): boolean {
   const isMoved = view.volumeMoves.all().some((move) => isPausing(move) && move.services.includes(task.serviceName));
-  return isMoved || awaitedRestore(view, task) !== undefined;
+  const isReplaced = view.volumes
+    .byNode(task.nodeId)
+    .some(({ disk, name }) => disk?.state === VolumeDisk_State.RETIRED && mountsAny(task, [name]));
+  return isMoved || isReplaced || awaitedRestore(view, task) !== undefined;
 }

@@ -49,6 +49,9 @@ export interface NetworkOptions {
   readonly trace: (line: string) => void;
 }
 
+/** A learner sends no message by itself, so it learns of its removal from an idle connection. Real ones are faster. */
+const KEEPALIVE_MS = 10_000;
+
 export class Network {
   readonly #options: NetworkOptions;
   readonly #endpoints = new Map<string, Endpoint>();
@@ -78,6 +81,11 @@ export class Network {
     const endpoint: Endpoint = { ...self, heard: new Map() };
     this.#endpoints.set(self.addr, endpoint);
     let peers = new Map<RaftId, Member>();
+    const keepAlive = (): void => {
+      if ([...peers.values()].some((member) => this.#isRefused(endpoint, member))) self.receiver.removed();
+      else self.process.clock.after(KEEPALIVE_MS, keepAlive);
+    };
+    self.process.clock.after(KEEPALIVE_MS, keepAlive);
     return {
       setPeers: (members) => {
         peers = new Map(members.map((member) => [member.raftId, member]));
@@ -214,6 +222,11 @@ export class Network {
     await this.#wait(from.process, state.delayMs);
     // The receiver may have the snapshot without the sender knowing.
     return isUp(to) && !dies;
+  }
+
+  #isRefused(from: Endpoint, member: Member): boolean {
+    const to = this.#endpoints.get(member.addr);
+    return to?.process.isAlive === true && this.#isJoined(from, member) && to.receiver.isRemoved(from.raftId);
   }
 
   #isJoined(from: Endpoint, member: Member): boolean {
