@@ -9,7 +9,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { operationOn } from "./busy.ts";
-import { epochJobsOf } from "./jobs.ts";
+import { activationErrorOf } from "./jobs.ts";
 
 /**
  * Returns undefined if tasks may use the copy. A reason that starts with "volume" needs an operator, and fails the
@@ -76,9 +76,4 @@ function whyNotActivated(tx: ReadTx, copy: NormalizedVolumeCopy): string | undef
   if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down`;
   const error = activationErrorOf(tx, copy);
   return error === "" ? undefined : `${failed}: ${error}`;
-}
-
-/** Why the latest attempt to activate the copy failed, or empty. */
-export function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
-  return epochJobsOf(tx, copy).find(({ work }) => work?.$case === "activate")?.status.error ?? "";
 }

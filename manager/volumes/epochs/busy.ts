@@ -6,6 +6,7 @@ import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { activationErrorOf } from "./jobs.ts";
 
 export interface VolumeOperation {
   readonly kind: "move" | "restore" | "activation";
@@ -29,7 +30,10 @@ export function restoreOrActivationOn(tx: ReadTx, name: string): VolumeOperation
     .some(({ status, work }) => work?.$case === "restore" && status.state !== VolumeJobStatus_State.FAILED);
   if (isRestoring) return { kind: "restore", message: `volume ${name} is being restored from a backup` };
   const copy = tx.volumes.byName(name).find((each) => awaitsActivation(each) && tx.nodes.get(each.nodeId));
-  return copy && { kind: "activation", message: `volume ${name} is being activated on ${copy.hostname}` };
+  if (copy === undefined) return undefined;
+  const error = activationErrorOf(tx, copy);
+  const failure = error === "" ? "" : ` (the last attempt failed: ${error})`;
+  return { kind: "activation", message: `volume ${name} is being activated on ${copy.hostname}${failure}` };
 }
 
 /** Throws FailedPrecondition during an operation, unless the caller may override its kind. */

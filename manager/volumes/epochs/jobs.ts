@@ -32,3 +32,8 @@ export function activateJob(copy: NormalizedVolumeCopy, activation: VolumeActiva
   const id = `${hash.toString(36).padStart(13, "0")}${activation.epoch.toString(36).padStart(12, "0")}`;
   return jobFor(copy, { id, work: { $case: "activate", value: activation } });
 }
+
+/** Why the latest attempt to activate the copy failed, or empty. */
+export function activationErrorOf(tx: ReadTx, copy: NormalizedVolumeCopy): string {
+  return epochJobsOf(tx, copy).find(({ work }) => work?.$case === "activate")?.status.error ?? "";
+}

@@ -5,8 +5,7 @@ import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { isHome } from "../copies.ts";
 import { activateCopy } from "./activate.ts";
-import { activationErrorOf } from "./blocked.ts";
-import { epochJobsOf } from "./jobs.ts";
+import { activationErrorOf, epochJobsOf } from "./jobs.ts";
 
 /** No staged copy has this ID, so its activation changes nothing, and succeeds only if the node has that epoch already. */
 export const WITHDRAWN = "withdrawn";

@@ -18,7 +18,7 @@ import { isForceDrained } from "../../placement/filters.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
-import { activationErrorOf } from "../epochs/blocked.ts";
+import { activationErrorOf } from "../epochs/jobs.ts";
 import { requirementsOf } from "../requirements.ts";
 import { type MoveGroup, desiredTasksOf } from "./group.ts";
 

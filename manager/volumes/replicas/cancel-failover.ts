@@ -9,9 +9,9 @@ import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
-import { activationErrorOf, relativesOf } from "../epochs/blocked.ts";
+import { relativesOf } from "../epochs/blocked.ts";
 import { checkNoOperation } from "../epochs/busy.ts";
-import { epochJobsOf } from "../epochs/jobs.ts";
+import { activationErrorOf, epochJobsOf } from "../epochs/jobs.ts";
 import { canUndo, isIntact, isUndoSuspended, undoActivation } from "../epochs/undo.ts";
 import { withCompanions } from "./desired.ts";
 
@@ -63,13 +63,14 @@ function takeBack(tx: WriteTx, replica: NormalizedVolumeCopy): boolean {
 
 /**
  * No copy is retired before its successor is active, so the old home still has its mark. An earlier home may have one
- * too, but is behind the replicas.
+ * too, but is behind the replicas. A home outranks the failover that it took back, even if its disk does not show that.
  */
 function oldHomeOf(tx: ReadTx, replica: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
   const newest = Math.max(...[replica, ...relativesOf(tx, replica)].map(({ disk }) => disk?.epoch ?? 0));
+  const rankOf = (copy: NormalizedVolumeCopy): number => Math.max(epochOf(copy), (copy.undoneEpoch ?? -1) + 1);
   return relativesOf(tx, replica)
-    .filter((copy) => copy.retirement !== undefined && !isReplica(copy) && epochOf(copy) >= newest)
-    .sort((a, b) => epochOf(b) - epochOf(a))[0];
+    .filter((copy) => copy.retirement !== undefined && !isReplica(copy) && rankOf(copy) >= newest)
+    .sort((a, b) => rankOf(b) - rankOf(a))[0];
 }
 
 /** The epoch pass then creates the new job. */

@@ -3,7 +3,8 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { isLost } from "../../../manager/volumes/backups/restores.ts";
 import { copyId, isHome } from "../../../manager/volumes/copies.ts";
-import { activationErrorOf, relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
+import { relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
+import { activationErrorOf } from "../../../manager/volumes/epochs/jobs.ts";
 import { adviceFor } from "../../../manager/volumes/remedies/remedies.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";

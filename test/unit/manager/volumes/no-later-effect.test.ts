@@ -270,6 +270,15 @@ test("a failover whose command fails leaves the old home current", async (t) => 
   for (const name of ["data", "logs"]) assert.deepEqual(cluster.states(name), ["a: active", "b: replica"]);
 });
 
+test("an operation that an activation blocks says why that keeps failing", async (t) => {
+  const cluster = await database(t);
+  cluster.lose("a");
+  cluster.broken.set("b", "I/O error");
+  await cluster.ok("failover data --force --detach");
+  const { err } = await runLine(cluster, "tsswarm volume move data host-c");
+  assert.match(err, /being activated on host-b \(the last attempt failed: I\/O error\)/);
+});
+
 test("a cancelled failover loses to the old home even if the node had promoted the replica", async (t) => {
   const cluster = await database(t);
   cluster.lose("a");
@@ -280,6 +289,26 @@ test("a cancelled failover loses to the old home even if the node had promoted t
   await cluster.ok("cancel data");
   await recover(cluster);
   assert.deepEqual([cluster.first("db").nodeId, cluster.states("data")], ["a", ["a: active", "b: replica"]]);
+});
+
+test("cancelling further failovers does not revive the first one", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  cluster.start("db", [replicated("data", { replicas: "3" })]);
+  await cluster.pass(60_000);
+  cluster.lose("a");
+  cluster.silent.add("b").add("c");
+  await cluster.ok("failover data --node host-b --force --detach");
+  const epoch = cluster.view.volumes.get("b.data")?.activation?.epoch ?? 0;
+  cluster.setDisk("b.data", { state: VolumeDisk_State.ACTIVE, epoch });
+  await cluster.ok("cancel data");
+  cluster.silent.delete("b");
+  for (let round = 0; round < 2; round += 1) {
+    await cluster.pass(1_000);
+    await cluster.ok("failover data --node host-c --force --detach");
+    assert.match(await cancel(cluster, () => cluster.pass(15_000)), /^0 Cancelled/);
+  }
+  await recover(cluster);
+  assert.equal(cluster.first("db").nodeId, "a");
 });
 
 for (const promoted of ["b.data", "b.logs"])
