@@ -24,8 +24,13 @@ export function checkRollback(change: Change, { proven, acceptable }: TrackRecor
   const target = releaseOf(spec.task);
   count("automatic rollbacks");
   if (wasScaled) count("automatic rollbacks after scaling");
-  if (replicasOf(spec) !== replicasOf(before.service.spec))
-    fail("rollback replicas", `${replicasOf(before.service.spec)} replicas became ${replicasOf(spec)}`);
+  // The autoscaler's write can be committed together with the rollback.
+  const { scaling } = after.service;
+  const expected =
+    scaling === undefined || scaling.atMs === before.service.scaling?.atMs
+      ? replicasOf(before.service.spec)
+      : scaling.to;
+  if (replicasOf(spec) !== expected) fail("rollback replicas", `${expected} replicas became ${replicasOf(spec)}`);
   for (const task of wanted(before))
     if (releaseOf(task.spec) === target && isHealthy(change, task))
       count("healthy tasks of the release that a rollback returned to");
