@@ -2,6 +2,7 @@
 
 import { equalValues } from "../../proto/base/equal.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { isPaused } from "../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { hasMoveFailed, isPausing } from "../../proto/model/volume/move.ts";
@@ -42,7 +43,10 @@ function returningTaskOf(
     .find(({ meta, specVersion }) => meta.createdAtMs >= stoppedAtMs && specVersion !== service.specVersion);
 }
 
-/** The wait ends if there is nothing to return to, and with a new task spec, which may be what lets the tasks start. */
+/**
+ * The wait ends if there is nothing to return to. Changing or resuming the service ends it too, because the old version
+ * may be broken. If the new version cannot run on the source, only a new task spec counts.
+ */
 function isReleased(
   tx: ReadTx,
   service: NormalizedService,
@@ -50,8 +54,10 @@ function isReleased(
 ): boolean {
   const isCurrent = (name: string): boolean =>
     tx.volumes.byName(name).some((copy) => copy.nodeId === nodeId && !copy.stale);
-  if (tx.nodes.get(nodeId) === undefined || !volumes.every(isCurrent)) return true;
+  const source = tx.nodes.get(nodeId);
+  if (source === undefined || !volumes.every(isCurrent)) return true;
   if (service.meta.updatedAtMs <= phaseAtMs || isPaused(service.updateStatus)) return false;
+  if (meetsPlacement(source, service.spec.task.placement)) return true;
   const before = revisionsOf(tx, service.id).find(({ meta }) => meta.createdAtMs <= phaseAtMs);
   return !equalValues(before?.spec.task, service.spec.task);
 }

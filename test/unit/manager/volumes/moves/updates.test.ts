@@ -22,6 +22,10 @@ function pin(cluster: MoveCluster, image: string): void {
   const { task, ...spec } = specOf("db", [DATA], { constraints: ["node.id==b"] });
   cluster.nowMs += 1_000;
   cluster.updateService("db", () => ({ ...spec, task: { ...task, container: { ...task.container, image } } }));
+  revise(cluster);
+}
+
+function revise(cluster: MoveCluster): void {
   const revision = { id: `at-${cluster.nowMs}`, author: "", action: "update" };
   cluster.commit((tx) => tx.services.update(addRevision(tx, cluster.service("db"), revision)));
 }
@@ -147,16 +151,28 @@ test("a resumed update waits for the source again", () => {
 
 test("a new task spec ends the wait for the source", () => {
   const cluster = stranded();
-  cluster.updateService("db", ({ task, ...spec }) => ({
-    ...spec,
-    task: { ...task, placement: specOf("db", []).task.placement },
-  }));
+  cluster.forceUpdate("db");
   rest(cluster);
   assert.ok(
     cluster.view.tasks
       .byService("db")
       .some(({ desiredState, spec }) => desiredState <= TaskState.RUNNING && spec.container.image === "db:2"),
   );
+});
+
+test("a resumed update replaces a task that has returned but never gets healthy", () => {
+  const cluster = new MoveCluster(VolumePolicy.WAIT);
+  cluster.start("db", [DATA]);
+  cluster.reach(cluster.move("data", "b"), FINISHING);
+  cluster.forceUpdate("db");
+  revise(cluster);
+  cluster.fate = ({ desiredState, spec, status: { state } }) =>
+    spec.forceUpdate === 0 && state === TaskState.STARTING && desiredState <= TaskState.RUNNING ? state : undefined;
+  cluster.cancel("data");
+  cluster.settle();
+  resume(cluster);
+  cluster.settle();
+  assert.equal(cluster.first("db").spec.forceUpdate, 1);
 });
 
 test("forgetting the volume ends the wait for the source", () => {
