@@ -47,6 +47,12 @@ export class TrackRecord {
     );
     const mayHaveRun = own.some((task) => isHealthy(change, task) || containers.mayHaveRunFor(task.id, MONITOR_MS / 2));
     if (mayHaveRun && (isEverywhere || isCompleted)) this.acceptable.set(release, spec.task);
+    // A node that loses power reports no exit, and is marked down only later.
+    const running = own.filter(
+      (task) => task.status.state === TaskState.RUNNING && takesTasks(after.nodes.get(task.nodeId)),
+    );
+    if (hasJustCompleted && running.some(({ runningAtMs }) => status.completedAtMs - runningAtMs >= MONITOR_MS))
+      this.acceptable.set(release, spec.task);
     // A failed deploy discards what ran since it began.
     if (this.#earlier.has(release) && isStackRollback(change)) this.acceptable.set(release, spec.task);
     for (const each of this.acceptable.keys()) this.#earlier.add(each);
