@@ -131,6 +131,7 @@ function stranded(): MoveCluster {
 test("a new label does not keep the task from returning to the source", () => {
   const cluster = stranded();
   cluster.updateService("db", (spec) => ({ ...spec, labels: { team: "shop" } }));
+  revise(cluster);
   rest(cluster);
   cluster.bringBack("a");
   cluster.settle();
@@ -152,6 +153,7 @@ test("a resumed update waits for the source again", () => {
 test("a new task spec ends the wait for the source", () => {
   const cluster = stranded();
   cluster.forceUpdate("db");
+  revise(cluster);
   rest(cluster);
   assert.ok(
     cluster.view.tasks
