@@ -84,7 +84,10 @@ function cannotRunAnyway(view: ReadTx, { replaces, status }: NormalizedTask): bo
 function tooManyOfJob(view: ReadTx, service: NormalizedService): string | undefined {
   const tasks = view.tasks.byService(service.id);
   const atOnce = maxConcurrentOf(service.spec);
-  const active = tasks.filter((task) => isOfNewestRun(task, service) && isComingOrUp(task)).length;
+  const current = tasks.filter((task) => isOfNewestRun(task, service) && isComingOrUp(task));
+  // After a state restore, the tasks of a new run get no node while a kept one runs.
+  const isHeld = current.some(({ kept }) => kept !== undefined);
+  const active = current.filter(({ nodeId }) => !isHeld || nodeId !== "").length;
   if (atOnce === undefined || active <= atOnce) return undefined;
   return `job ${service.spec.name} has ${active} tasks at once, ${atOnce} may be`;
 }
