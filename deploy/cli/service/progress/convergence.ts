@@ -33,9 +33,11 @@ const EXITS_MAX = 3;
 /** `sinceMs` is when the wait began. */
 export function serviceProgress(
   service: NormalizedService,
-  tasks: readonly NormalizedTask[],
+  all: readonly NormalizedTask[],
   sinceMs: number,
 ): ProgressView {
+  // A restored state reuses the version and run numbers of the tasks that it keeps.
+  const tasks = all.filter(({ kept }) => kept === undefined);
   if (isJob(service.spec)) return jobProgress(service, tasks, sinceMs);
   const replicas = replicasOf(service.spec);
   const wanted = wantedTasks(service, tasks);

@@ -92,6 +92,12 @@ test("a job is complete when the requested number of slots have succeeded", () =
   assert.deepEqual(outcome(withMode(job(2), BEGUN), done), { kind: "complete", message: "job complete" });
 });
 
+test("a task that a state restore keeps does not count for a version with the same number", () => {
+  const kept = { slot: 1, kept: { service: undefined, networks: [], createdAtMs: 0 } };
+  assert.equal(outcome(withMode(job(1), BEGUN), [task(TaskState.COMPLETE, kept)]).kind, "waiting");
+  assert.equal(outcome(withMode(GLOBAL), [task(TaskState.RUNNING, kept)]).kind, "waiting");
+});
+
 test("a job with more completions than it needs is complete, and shows only the needed number", () => {
   const done = [1, 2, 3].map((slot) => task(TaskState.COMPLETE, { slot }));
   const view = serviceProgress(withMode(job(2), BEGUN), done, 0);
