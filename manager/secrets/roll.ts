@@ -2,13 +2,12 @@
 // replaced as after any update.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { UpdateStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedFile, NormalizedService } from "../../proto/model/objects.ts";
 import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { mapReferences } from "../control/secrets/references.ts";
 import { versionsIn } from "../control/secrets/usage.ts";
 import { withTrafficCanary } from "../control/services/traffic-canary.ts";
-import { withSpec } from "../control/services/update-service.ts";
+import { withSpecInCanary } from "../control/services/update-service.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { addRevision } from "../store/revisions.ts";
@@ -61,7 +60,7 @@ function withCurrent(
 ): NormalizedService | undefined {
   if (service === undefined || service.pendingDelete) return undefined;
   if (versionsIn(service.spec.task, id).every((version) => version === current)) return undefined;
-  const changed = withSpec(
+  const changed = withSpecInCanary(
     tx,
     service,
     mapReferences(service.spec, (reference) => (reference.id === id ? { ...reference, version: current } : reference)),
@@ -71,7 +70,5 @@ function withCurrent(
   if (jobStatus?.specVersion === specVersion)
     return { ...changed, jobStatus: { ...jobStatus, specVersion: changed.specVersion } };
   const trafficCanary = pendingCanary(updateStatus);
-  if (trafficCanary !== undefined) return withTrafficCanary(changed, trafficCanary, tx.atMs);
-  const canary = updateStatus?.canary ?? 0;
-  return canary === 0 ? changed : { ...changed, updateStatus: UpdateStatus.create({ canary }) };
+  return trafficCanary === undefined ? changed : withTrafficCanary(changed, trafficCanary, tx.atMs);
 }

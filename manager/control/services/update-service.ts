@@ -134,6 +134,15 @@ export function withSpec(tx: TimedTx, service: NormalizedService, spec: Normaliz
   return changedService(tx, service, { ...forward(spec), canary: 0 });
 }
 
+/** Like `withSpec`, but a canary continues with the new spec. */
+export function withSpecInCanary(
+  tx: TimedTx,
+  service: NormalizedService,
+  spec: NormalizedServiceSpec,
+): NormalizedService {
+  return changedService(tx, service, { ...forward(spec), canary: service.updateStatus?.canary ?? 0 });
+}
+
 /** Returns the service as it would be after a rollback to this spec, which must be the last one that ran. */
 export function withEarlierSpec(
   tx: TimedTx,
@@ -220,8 +229,10 @@ function changedService(
   }
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
-  const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;
   const ran = isMidUpdate ? service.workingSpec : lastWorkingSpec(tx, service, tx.atMs);
+  // Rolling back a canary must not give every task the canary that it replaced.
+  const replaced = canary > 0 && (status?.canary ?? 0) > 0 ? (ran ?? service.spec) : service.spec;
+  const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : replaced;
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,

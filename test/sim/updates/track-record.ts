@@ -46,7 +46,8 @@ export class TrackRecord {
         own.includes(task) || task.status.state !== TaskState.RUNNING || !takesTasks(after.nodes.get(task.nodeId)),
     );
     const mayHaveRun = own.some((task) => isHealthy(change, task) || containers.mayHaveRunFor(task.id, MONITOR_MS / 2));
-    if (mayHaveRun && (isEverywhere || isCompleted)) this.acceptable.set(release, spec.task);
+    const hasEnded = isCompleted || status?.state === UpdateStatus_State.ROLLBACK_COMPLETED;
+    if (mayHaveRun && (isEverywhere || hasEnded)) this.acceptable.set(release, spec.task);
     // A node that loses power reports no exit, and is marked down only later.
     const running = own.filter(
       (task) => task.status.state === TaskState.RUNNING && takesTasks(after.nodes.get(task.nodeId)),

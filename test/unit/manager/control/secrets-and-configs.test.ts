@@ -148,6 +148,17 @@ test("set neither runs a job again nor lets a canary's image spread", async () =
   assert.equal(site.texts(id), "one,one,three");
 });
 
+for (const change of ["set", "another canary"])
+  test(`a canary is rolled back to its baseline after ${change}`, async () => {
+    const site = await Site.open();
+    const id = await site.serve();
+    await site.change({ spec: webSpec({ image: "web:2" }), canary: 1 });
+    await (change === "set" ? site.set("two") : site.change({ spec: webSpec({ image: "web:3" }), canary: 1 }));
+    await site.change({ rollbackTo: 0 });
+    const images = site.running(id).map(({ spec }) => spec.container.image);
+    assert.deepEqual(images, ["web:1", "web:1", "web:1"]);
+  });
+
 test("versions are removed when no service can roll back to them, and all are removed with their secret", async () => {
   const site = await Site.open();
   await site.set("two");
