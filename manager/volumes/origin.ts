@@ -5,7 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
+import { awaitsActivation, epochOf } from "../../proto/model/volume/epoch.ts";
 
 /** The cluster's state has only one origin. */
 export const STATE_ORIGIN = "state";
@@ -55,6 +55,12 @@ export function sameDataSinceMs({ createdAtMs, disk }: NormalizedVolumeCopy): Un
 /** The fields of a copy that continues `source`. */
 export function originFrom(source: NormalizedVolumeCopy): Pick<NormalizedVolumeCopy, "origin" | "restoredFrom"> {
   return { origin: originOf(source), restoredFrom: source.restoredFrom };
+}
+
+/** Whether the replica still has the data from before a restore, or from before `volume use` chose `home`. */
+export function predatesOrigin({ disk }: NormalizedVolumeCopy, home: NormalizedVolumeCopy): boolean {
+  const epoch = disk?.epoch ?? 0;
+  return epoch < epochOf(home) && (epoch + 1) * 1_000 <= beganAtMs(originOf(home));
 }
 
 export function restoredOrigin(copy: NormalizedVolumeCopy, atMs: UnixMs): string {

@@ -10,7 +10,7 @@ import { epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { putCopies, withHome } from "../copies.ts";
-import { originFrom, withNewOrigin } from "../origin.ts";
+import { originFrom, predatesOrigin, withNewOrigin } from "../origin.ts";
 import { isRecoveryRestore } from "../recovery/survivors.ts";
 import { activateJob, epochJobsOf } from "./jobs.ts";
 
@@ -78,7 +78,8 @@ function plan(
     stagedId === "" ? isReplica(copy) && lineageOf(other) === lineage : isMoved(tx, other, copy.nodeId),
   );
   const kept = stagedId === "" && tx.volumes.get(copy.id) !== undefined ? originFrom(copy) : {};
-  const data = source === undefined ? (copy.stale ? withNewOrigin(copy, now) : kept) : originFrom(source);
+  const isOtherData = source === undefined ? copy.stale : stagedId === "" && predatesOrigin(copy, source);
+  const data = isOtherData ? withNewOrigin(copy, now) : source === undefined ? kept : originFrom(source);
   const current = { ...copy, ...data, activation, undoneEpoch, retirement: undefined, hasData: true, missing: false };
   const { needs } = tx.volumeRestores.get(stagedId) ?? replaced[0] ?? copy;
   const home = withHome(tx, current, names).flatMap((each) => (each.id === copy.id ? [{ ...each, needs }] : []));

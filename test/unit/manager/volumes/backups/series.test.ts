@@ -74,6 +74,21 @@ test("a failover, and a directory that is put back, continue the series", async 
   }
 });
 
+test("a failover to a replica that missed a restore begins a series", async (t) => {
+  const cluster = await database(t, [HOURLY], replicated("data"));
+  await passHours(cluster, 1);
+  cluster.silent.add("b").add("c");
+  await whileStopped(cluster, () => cluster.ok("restore data --overwrite"));
+  await passHours(cluster, 1);
+  await whileStopped(cluster, (home) => {
+    cluster.lose(home);
+    cluster.failover("data", { force: true });
+    cluster.silent.clear();
+  });
+  await passHours(cluster, 1);
+  assert.deepEqual(hoursOf(cluster), [1, 2, 3]);
+});
+
 test("a move there and back continues the series", () => {
   const cluster = new MoveCluster();
   cluster.start("db", [local("data")]);
