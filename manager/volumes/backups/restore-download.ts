@@ -7,6 +7,7 @@ import { taskName } from "../../../proto/model/task/name.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
+import { followHighestEpoch } from "../epochs/follow.ts";
 import { hasSucceeded, isFinished } from "../jobs.ts";
 import { failureOf, stallsAtMs } from "./jobs.ts";
 import { isReserved, reservationFailure } from "./restore-reservations.ts";
@@ -65,6 +66,8 @@ export function whyHeldBack(tx: ReadTx, restore: NormalizedVolumeRestore): strin
   const { volume } = restore;
   if (!isReserved(tx, restore)) return `a node has yet to confirm that no container uses volume ${volume}`;
   if (isBeingBackedUp(tx, restore)) return `volume ${volume} is being backed up`;
+  // Its tasks are in the way once it has become the home.
+  if (followHighestEpoch(tx, volume).length > 0) return `a node has just reported a newer copy of volume ${volume}`;
   return whyWritersUnknown(tx);
 }
 
