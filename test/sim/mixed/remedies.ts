@@ -79,10 +79,8 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
         trace("repeat the recovery");
         await control.resumeRecovery({ skip: [] }, LOCAL);
       }
-      // A restored state retires no active copy without a lineage, because it could be an unrelated volume.
-      for (const { disk, name, nodeId, retirement, stale } of isStateRestored ? view.volumes.all() : [])
-        if (stale && retirement === undefined && disk?.state === VolumeDisk_State.ACTIVE && disk.lineage === "")
-          nodes.get(nodeId)?.copies.remove(name);
+      for (const copy of isStateRestored ? view.volumes.all() : [])
+        if (mayBeUnrelated(view, copy)) nodes.get(copy.nodeId)?.copies.remove(copy.name);
       // A restored state does not know whether the move that sealed a home was committed.
       // If an earlier move has retired that home, the sealed copy is a newer one.
       const sealed = view.volumes
@@ -109,4 +107,12 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
 
 function homesOf(view: ReadTx): readonly NormalizedVolumeCopy[] {
   return PAIR.flatMap((name) => view.volumes.byName(name).find(isHome) ?? []);
+}
+
+/** A restored state retires a copy without a lineage only if it is sealed and was once the home. */
+function mayBeUnrelated(view: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  const { disk, name, retirement, stale } = copy;
+  if (retirement !== undefined || disk?.lineage !== "" || isHome(copy)) return false;
+  if (stale) return disk.state === VolumeDisk_State.ACTIVE;
+  return disk.state === VolumeDisk_State.SEALED && view.volumes.byName(name).some((o) => isHome(o) && epochOf(o) > 0);
 }
