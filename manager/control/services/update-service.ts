@@ -229,10 +229,10 @@ function changedService(
   }
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
-  const ran = isMidUpdate ? service.workingSpec : lastWorkingSpec(tx, service, tx.atMs);
   // Rolling back a canary must not give every task the canary that it replaced.
-  const replaced = canary > 0 && (status?.canary ?? 0) > 0 ? (ran ?? service.spec) : service.spec;
-  const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : replaced;
+  const baseline = canary > 0 && (status?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
+  const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : baseline) ?? service.spec;
+  const ran = isMidUpdate ? service.workingSpec : (baseline ?? lastWorkingSpec(tx, service, tx.atMs));
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,
