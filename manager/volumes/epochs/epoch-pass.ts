@@ -49,6 +49,8 @@ export class EpochPass implements Pass {
       const { name } = event.object;
       if (hasEpochs(event.object) || this.#known.has(name)) this.#dirty.add(name);
     } else if (event.kind === "volumeJob" && isEpochJob(event.object)) this.#dirty.add(event.object.volume);
+    // A restore waits for the homes to follow, which a changed constraint or label may have made possible.
+    else if (event.kind === "volumeJob" && event.object.work?.$case === "restore") this.#dirty.add(event.object.volume);
     else if (
       event.kind === "node" &&
       (event.action === "remove" || event.object.status.state === NodeStatus_State.DOWN)
