@@ -17,6 +17,7 @@ const lab = await openTestLab({ name: "lock", managers: 3, workers: 1 });
 const SECRET = "the-secret-7f3a9c";
 const LOCKED = /Swarm is encrypted and needs to be unlocked/;
 const stateDir = (node: string): string => labNodePaths(lab.lab.name, node).stateDir;
+const logOf = (node: string): string => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8");
 const keyIn = (text: string): string => /SWMKEY-1-\S{43}/.exec(text)?.[0] ?? assert.fail(text);
 const call = (): { readonly signal: AbortSignal } => ({ signal: bound() });
 const keys: string[] = [];
@@ -136,6 +137,8 @@ test("a locked manager shows as such, its router is unhealthy, and only tasks wi
   assert.match(await onM3(), /moved\./);
   assert.match((await lab.tsswarm("m2", ["node", "ls"])).stdout, /m3 +Down +Active +Locked/);
   assert.match((await lab.tsswarm("m1", ["why", "db"])).stdout, /"tsswarm swarm unlock" on m3/);
+  for (const node of ["m1", "m2"])
+    await eventually(() => logOf(node).includes(`${lab.address("m3")}:2377: the manager is locked`) || undefined);
   await untilStatus(lab, health, "503");
   assert.equal(await statusOf(lab, { ...health, node: "m1" }), "200");
   await unlock("m3", currentKey());
@@ -203,7 +206,7 @@ test("no key appears in the cluster object, its history, events or logs", async 
     await lab.run("info", "--format", "json"),
     await lab.run("events", "--since", "1h", "--until", "0s", "--format", "json"),
     await lab.run("audit"),
-    ...["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8")),
+    ...["m1", "m2", "m3", "w1"].map(logOf),
   ];
   for (const key of keys) assert.equal(outputs.filter((text) => text.includes(key.slice(-30))).length, 0);
   assert.deepEqual((await lab.local("m3").info({}, call())).history?.gaps, []);
@@ -240,9 +243,8 @@ test("a locked manager leaves with --force, joins again protected, and a last on
   await eventually(
     async () => /no leader.*swarm unlock/.test((await lab.tsswarm("m3", ["node", "ls"])).stderr) || undefined,
   );
-  const logs = ["m1", "m2", "m3", "w1"].map((node) => readFileSync(labNodePaths(lab.lab.name, node).log, "utf8"));
+  const logs = ["m1", "m2", "m3", "w1"].map(logOf);
   assert.equal(/.*upgrade tsswarm there.*/.exec(logs.join())?.[0], undefined);
-  assert.ok(logs.join().includes("2377: the manager is locked"), "nodes log why they cannot connect");
   const forced = await lab.tsswarm("m3", ["swarm", "init", "--force-new-cluster"]);
   assert.equal(keyIn(forced.stdout + forced.stderr), currentKey());
 });

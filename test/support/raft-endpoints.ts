@@ -26,6 +26,8 @@ const ACCESS = { messages: ["manager"], snapshot: ["manager"] } as const;
 export class RaftEndpoint implements TransportReceiver {
   readonly got: Message[] = [];
   readonly lost: number[] = [];
+  /** The errors that the transport has logged. */
+  readonly logged: string[] = [];
   readonly introductions: Member[] = [];
   readonly removedIds: Set<number> = new Set<number>();
   needsLevel = 1;
@@ -88,7 +90,7 @@ export class RaftEndpoint implements TransportReceiver {
       dial: (addr) => this.#connect(addr),
       clock: { ...systemClock, after: (ms, action) => this.#after(ms, action) },
       random: seededRandom(raftId),
-      logger: silentLogger,
+      logger: { ...silentLogger, warn: (_, fields) => this.logged.push(String(fields?.["error"])) },
     });
   }
 

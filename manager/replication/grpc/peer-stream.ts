@@ -28,6 +28,7 @@ const IDLE_FRAME_MS = 1_000;
 const BARE_MS = 20;
 /** Timeout for the peer's next acknowledgement. */
 const ACK_TIMEOUT_MS = 4_000;
+const CAUSES_LOGGED_MAX = 16;
 
 export interface PeerStreamOptions {
   readonly peer: Member;
@@ -53,7 +54,8 @@ export class PeerStream {
   /** Carries the messages until the first attempt to connect has succeeded or failed. */
   #previous: PeerStream | undefined;
   #isOpen = false;
-  #hasLoggedFailure = false;
+  /** The errors that were logged since the stream was last open. */
+  readonly #causes: Set<string> = new Set<string>();
 
   constructor({ previous, ...options }: PeerStreamOptions & { readonly previous: PeerStream | undefined }) {
     this.#previous = previous;
@@ -80,7 +82,7 @@ export class PeerStream {
   }
 
   async #run(): Promise<void> {
-    const { clock, logger, random } = this.#options;
+    const { clock, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     const { signal } = this.#closing;
     while (!signal.aborted) {
@@ -92,11 +94,16 @@ export class PeerStream {
       if (error === signal.reason) return;
       this.#options.onLost();
       if (isSwarmError(error, "PermissionDenied") && error.message === REMOVED) this.#options.onRemoved();
-      if (!this.#hasLoggedFailure)
-        logger.warn("no connection to a manager", { peer: this.peer.addr, error: errorText(error) });
-      this.#hasLoggedFailure = true;
+      this.#logOnce(errorText(error));
       await Promise.allSettled([clock.sleep(backoff.nextMs(), signal)]);
     }
+  }
+
+  /** The first error is usually a dropped connection. A later one says why the peer stays away, as when it is locked. */
+  #logOnce(error: string): void {
+    if (this.#causes.has(error) || this.#causes.size === CAUSES_LOGGED_MAX) return;
+    this.#causes.add(error);
+    this.#options.logger.warn("no connection to a manager", { peer: this.peer.addr, error });
   }
 
   async #open(signal: AbortSignal, onOpen: () => void): Promise<void> {
@@ -124,8 +131,8 @@ export class PeerStream {
         this.#options.onProgram(program);
         this.#closePrevious();
         this.#isOpen = true;
-        if (this.#hasLoggedFailure) logger.info("connected to a manager", { peer: this.peer.addr });
-        this.#hasLoggedFailure = false;
+        if (this.#causes.size > 0) logger.info("connected to a manager", { peer: this.peer.addr });
+        this.#causes.clear();
         onOpen();
       }
       throw new SwarmError("Unavailable", `${this.peer.addr} ended the stream`);

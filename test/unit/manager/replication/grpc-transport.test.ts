@@ -6,9 +6,11 @@ import { test } from "node:test";
 import { type Message, message } from "raft-ts";
 import { abortable } from "../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
 import { RaftFrame, RaftFrameAck, RaftService } from "../../../../proto/gen/raft.ts";
 import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
+import { lockedPort } from "../../../../deploy/daemon/autolock/locked-port.ts";
 import { Outbox } from "../../../../manager/replication/grpc/outbox.ts";
 import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
 import { spinUntil } from "../../../support/spin-until.ts";
@@ -61,6 +63,25 @@ test("reopens a stream when the peer returns, and reports lost messages", async 
     b.got.length = 0;
     await b.open(2);
     await untilConnected(a, b);
+  });
+});
+
+test("logs each cause of an outage once, such as a peer that restarts locked", async (t) => {
+  await withPair(async ({ a, b }) => {
+    const count = (cause: string): number => a.logged.filter((error) => error.includes(cause)).length;
+    const port = lockedPort(b.member.addr, silentLogger);
+    t.after(() => port.close());
+    await b.stopListening();
+    a.transport?.setPeers([b.member]);
+    await spinUntil(() => a.lost.length >= 2);
+    await port.open();
+    await spinUntil(() => count("the manager is locked") === 1);
+    assert.equal(count("connection refused"), 1);
+    port.close();
+    await b.open(2);
+    await untilConnected(a, b);
+    await b.stopListening();
+    await spinUntil(() => count("connection refused") === 2);
   });
 });
 
