@@ -118,7 +118,8 @@ test("containers keep running when a worker is promoted and the leader is demote
   await eventually(async () => !(await lab.local(leader).info({}, { signal: bound() })).isManager || undefined);
   assert.match(await refused(leader, "node", "ls"), /This node is not a swarm manager/);
   await eventually(() => !existsSync(`${labNodePaths(lab.lab.name, leader).stateDir}/manager`) || undefined);
-  assert.match(readFileSync(labNodePaths(lab.lab.name, leader).log, "utf8"), /no longer a manager/);
+  const { log } = labNodePaths(lab.lab.name, leader);
+  await eventually(() => readFileSync(log, "utf8").includes("no longer a manager") || undefined);
   await untilReady(4);
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
   // The following tests expect w1 to be a worker.

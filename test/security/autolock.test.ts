@@ -131,7 +131,7 @@ test("a locked manager shows as such, its router is unhealthy, and only tasks wi
   assert.equal(await restart("m3"), "locked");
   const { id } = await lab.until((view) => {
     const node = view.node("m3");
-    return node?.status.state === NodeStatus_State.DOWN ? node : undefined;
+    return node?.status.state === NodeStatus_State.DOWN && node.status.locked === true ? node : undefined;
   });
   await eventually(async () => (await lab.untilRunning("moved", 4)).every(({ nodeId }) => nodeId !== id) || undefined);
   assert.match(await onM3(), /moved\./);

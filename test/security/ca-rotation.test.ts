@@ -94,6 +94,7 @@ test("a rotation to a supplied RSA root waits for a stopped node, and survives a
   const watched = lab.tsswarm("m2", ["swarm", "ca", "--rotate"]);
   await lab.stop("m1");
   await lab.start("m1");
+  await eventually(async () => /m1 .* (Leader|Reachable)/.exec((await lab.tsswarm("m2", ["node", "ls"])).stdout)?.[0]);
   assert.match((await lab.tsswarm("m1", ["node", "demote", "m3"])).stderr, /had the root CA's key/);
   assert.match((await lab.tsswarm("m1", ["swarm", "ca"])).stderr, /A rotation is in progress/);
   await lab.start("w2");

@@ -11,6 +11,7 @@ import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { DEMO, NetworkProbes, answering, curl, urlOf } from "../../cluster/support/network-probes.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import type { TestLab } from "../../cluster/support/test-lab.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { Traffic, untilUpdated } from "../../cluster/support/traffic.ts";
 
 /** A client on the internet, to which nodes have only their default route. */
@@ -39,6 +40,15 @@ export function topologySuite(lab: TestLab, traits: TopologyTraits = {}): void {
   ];
   const checksums = (count: number): string => `${createHash("sha256").update(FILE).digest("hex")}  -\n`.repeat(count);
   let probes: NetworkProbes;
+  /** Sends no packet, so that the first request over the network still has to succeed. */
+  const untilListening = async (service: string) => {
+    const tasks = await lab.untilRunning(service, nodes.length);
+    for (const { status } of tasks) {
+      const sockets = ["nsenter", "--net", `--target=${status.container?.pid}`, "ss", "-Hltn", "sport = 80"];
+      await eventually(async () => (await runProgram(sockets)).stdout || undefined);
+    }
+    return tasks;
+  };
 
   test("every node has joined and is known by the address that other nodes can reach", async () => {
     const listed = await lab.run("node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.Address}}");
@@ -48,7 +58,7 @@ export function topologySuite(lab: TestLab, traits: TopologyTraits = {}): void {
   test("names, virtual IPs and published ports reach the tasks on every node", async () => {
     probes = await NetworkProbes.open(lab, "app");
     await lab.create("web", `--replicas=${nodes.length}`, "--network=app", "--publish=8080:80", DEMO);
-    const tasks = await lab.untilRunning("web", nodes.length);
+    const tasks = await untilListening("web");
     assert.equal(new Set(tasks.map(({ nodeId }) => nodeId)).size, nodes.length);
     assert.deepEqual(await probes.differences([{ service: "web", port: 8080 }]), []);
   });
@@ -69,7 +79,7 @@ export function topologySuite(lab: TestLab, traits: TopologyTraits = {}): void {
     await writeFile(`${lab.scratch}/files.tar`, writeTar([...directories, program, { path: "data", data: FILE }]));
     await lab.run("image", "import", `${lab.scratch}/files.tar`, "files:1");
     await lab.create("files", ...onEach, "--network=app", "--publish=8081:80", "files:1", "/busybox", "httpd", "-f");
-    await lab.untilRunning("files", nodes.length);
+    await untilListening("files");
   });
 
   test("large transfers arrive intact between all nodes, over the overlay and the routing mesh", async () => {
