@@ -7,8 +7,10 @@ import { haproxyVariants, upgradeVariants } from "./runner/variants.ts";
 import { cachePath } from "./support/setup-cache.ts";
 import { numberInEnv } from "./support/whole-number.ts";
 
-/** Programs start faster with it. A full run of a lab suite goes without, so that its daemons run as installed. */
+/** Programs start faster with it. */
 const CACHED_CHILDREN = { NODE_COMPILE_CACHE: cachePath("compile-cache") };
+/** A full run of a lab suite goes without, so that its daemons start as installed. */
+const FAST_LABS = { ...CACHED_CHILDREN, TSSWARM_TEST_COPY_IMAGES: "1" };
 
 /** Spends memory to save CPU time. */
 const LARGE_HEAP = ["--min-semi-space-size=32", "--initial-old-space-size=1024", "--single-threaded-gc"];
@@ -41,7 +43,7 @@ function suite(name: string, options: Partial<FilesPart>): FilesPart {
     setup: name,
     timeoutMinutes: 15,
     hasOwnMounts: true,
-    coreEnv: CACHED_CHILDREN,
+    coreEnv: FAST_LABS,
     ...options,
   };
 }
@@ -90,9 +92,9 @@ export const PARTS: readonly Part[] = [
   { name: "proto", patterns: ["test/releases/*.test.ts"], quick: { without: {} } },
   tool("format", "quick", "oxfmt --check"),
   simulation("sim-mixed", "--mixed --seeds 16"),
-  simulation("sim", "--seeds 200 --twice 5 --regressions"),
+  { ...simulation("sim", "--seeds 200 --twice 5 --regressions"), coreFlags: ["--seeds=64"] },
   simulation("sim-stacks", "--stacks --seeds 8"),
-  simulation("sim-volumes", "--volumes --seeds 40 --twice 20"),
+  { ...simulation("sim-volumes", "--volumes --seeds 40 --twice 20"), coreFlags: ["--seeds=24"] },
   simulation("sim-updates", "--updates --seeds 24"),
   { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },
   {
@@ -110,7 +112,7 @@ export const PARTS: readonly Part[] = [
   suite("stateful", {
     timeoutMinutes: 60,
     core: { "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations" },
-    coreEnv: { ...CACHED_CHILDREN, TSSWARM_TEST_OPERATIONS: "4" },
+    coreEnv: { ...FAST_LABS, TSSWARM_TEST_OPERATIONS: "4" },
     alone: { "stateful/rabbitmq.test.ts": "three brokers take minutes to start on a busy host" },
   }),
   suite("volumes", {

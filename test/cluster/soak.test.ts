@@ -4,12 +4,14 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { daemonPid } from "../../deploy/lab/process.ts";
+import { labUp } from "../../deploy/lab/up-down.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { eventually } from "./support/timeouts.ts";
 import { leftovers } from "./support/leftovers.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
-const lab = await openTestLab({ name: "soak", workers: 0 });
+// Loading the images warms the daemon up before it is measured.
+const lab = await openTestLab({ name: "soak", workers: 0, up: labUp });
 const AT_ONCE = 40;
 const ROUNDS = 5;
 /** The heap takes some rounds to stabilize, more on a slow host. A leak keeps growing. */

@@ -30,10 +30,11 @@ const ONCE: Variant = { suffix: "", env: {}, isCore: true, has: () => true };
 export function jobsOf(part: Part, scope: Scope): readonly Job[] {
   const { name, lane = "parallel" } = part;
   const setup = scope === "quick" ? undefined : part.setup;
-  if ("command" in part)
-    return includes(scope, part.scope)
-      ? [{ name, suite: name, lane, env: part.env ?? {}, words: part.command, isTool: true, setup }]
-      : [];
+  if ("command" in part) {
+    const { command, coreFlags = [], env = {} } = part;
+    const words = scope === "full" ? command : [...command, ...coreFlags];
+    return includes(scope, part.scope) ? [{ name, suite: name, lane, env, words, isTool: true, setup }] : [];
+  }
   const { groupOf, timeoutMinutes } = part;
   const flags = [
     ...(groupOf === undefined ? [] : ["--test-isolation=none"]),

@@ -29,6 +29,8 @@ interface Common {
 /** A program that passes or fails by its exit status. */
 export interface ToolPart extends Common {
   readonly command: readonly string[];
+  /** Appended to the command to shorten it, in every scope but `full`. */
+  readonly coreFlags?: readonly string[];
   /** The smallest scope that includes it. */
   readonly scope: "quick" | "rest" | "full";
 }

@@ -70,7 +70,8 @@ test("a full run has jobs of every part, under distinct names, and shortens none
   for (const part of PARTS) assert.notEqual(jobsOf(part, "full").length, 0, part.name);
   const jobs = PARTS.flatMap((part) => jobsOf(part, "full"));
   assert.equal(new Set(jobs.map(({ name }) => name)).size, jobs.length);
-  const isShortened = ({ env }: Job) => "TSSWARM_TEST_OPERATIONS" in env;
+  const isShortened = ({ env, words }: Job) => "TSSWARM_TEST_OPERATIONS" in env || words.at(-1)?.startsWith("--seeds=");
   assert.deepEqual(jobs.filter(isShortened), []);
-  assert.ok(PARTS.flatMap((part) => jobsOf(part, "core")).some(isShortened));
+  const shortened = PARTS.filter((part) => jobsOf(part, "core").some(isShortened)).map(({ name }) => name);
+  assert.deepEqual(shortened, ["sim", "sim-volumes", "stateful"]);
 });

@@ -23,6 +23,7 @@ import type { Client } from "../../../proto/rpc/methods.ts";
 import { onInterrupt } from "../../support/interrupt.ts";
 import { BOUND_MS, bound, eventually } from "./timeouts.ts";
 import { type ClusterView, untilView } from "./cluster-view.ts";
+import { labUpWithCopiedImages } from "./copied-images.ts";
 import { type Ran, type RunOptions, runProgram } from "./program.ts";
 
 /** Matches the names of labs created by tests, which include the test process's PID. */
@@ -42,7 +43,7 @@ export interface TestLabOptions {
   readonly topology?: Topology;
   readonly delayMs?: number;
   /** Replaces the default setup, which is that of `lab up`. */
-  readonly up?: (lab: Lab) => Promise<void>;
+  readonly up?: (lab: Lab, signal: AbortSignal) => Promise<void>;
 }
 
 /** Keeps daemons from reaching registries outside the lab, by pointing their proxy at a closed local port. */
@@ -58,7 +59,8 @@ export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   after(() => test.close());
   onInterrupt(() => removeLabSync(name));
   await removeStaleLabs();
-  await (options.up?.(lab) ?? labUp(lab, bound()));
+  const { up = process.env["TSSWARM_TEST_COPY_IMAGES"] === "1" ? labUpWithCopiedImages : labUp } = options;
+  await up(lab, bound());
   await mkdir(test.scratch, { recursive: true });
   return test;
 }
