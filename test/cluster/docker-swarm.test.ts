@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { labUp } from "../../deploy/lab/up-down.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { ApiClient, filtersQuery } from "../support/api-client.ts";
 import { bound } from "./support/timeouts.ts";
@@ -18,7 +19,7 @@ interface Service {
   readonly JobStatus?: { readonly JobIteration: { readonly Index: number } };
 }
 
-const lab = await openTestLab({ name: "dswarm", workers: 0 });
+const lab = await openTestLab({ name: "dswarm", workers: 0, up: labUp });
 const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
 const service = (name: string): Promise<Service> => api.ok(`GET /services/${name}`);
 

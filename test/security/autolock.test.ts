@@ -137,8 +137,8 @@ test("a locked manager shows as such, its router is unhealthy, and only tasks wi
   assert.match(await onM3(), /moved\./);
   assert.match((await lab.tsswarm("m2", ["node", "ls"])).stdout, /m3 +Down +Active +Locked/);
   assert.match((await lab.tsswarm("m1", ["why", "db"])).stdout, /"tsswarm swarm unlock" on m3/);
-  for (const node of ["m1", "m2"])
-    await eventually(() => logOf(node).includes(`${lab.address("m3")}:2377: the manager is locked`) || undefined);
+  const cause = new RegExp(`no connection to a manager .*${lab.address("m3")}:2377: the manager is locked`);
+  for (const node of ["m1", "m2"]) await eventually(() => cause.test(logOf(node)) || undefined);
   await untilStatus(lab, health, "503");
   assert.equal(await statusOf(lab, { ...health, node: "m1" }), "200");
   await unlock("m3", currentKey());

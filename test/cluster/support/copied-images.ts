@@ -10,7 +10,7 @@ import { killDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp, startNodes } from "../../../deploy/lab/up-down.ts";
 import { cachePath } from "../../support/setup-cache.ts";
 import { runProgram } from "./program.ts";
-import { bound } from "./timeouts.ts";
+import { bound, eventually } from "./timeouts.ts";
 
 /** Has one store, named after the hash of the bundle that wrote it. */
 const CACHE = cachePath("demo-store");
@@ -40,9 +40,12 @@ async function cacheStore({ bundle, name }: { bundle: string; name: string }, si
     if (!entry.startsWith(bundle)) await rm(`${CACHE}/${entry}`, { recursive: true, force: true });
   const source = planLab({ name, managers: 1, workers: 0, nowMs: Date.now() });
   await labUp(source, signal);
+  const { stateDir } = labNodePaths(name, "m1");
+  // Blobs stay there until a background sync ends.
+  await eventually(async () => (await readdir(`${stateDir}/images/content/incoming`)).length === 0 || undefined);
   await killDaemon(source, "m1");
   const draft = await mkdtemp(`${CACHE}/${bundle}.`);
-  await copyStore({ from: labNodePaths(name, "m1").stateDir, to: draft });
+  await copyStore({ from: stateDir, to: draft });
   await labDown(source, signal);
   // This fails if another test file was faster.
   await rename(draft, `${CACHE}/${bundle}`).catch(() => rm(draft, { recursive: true }));

@@ -42,7 +42,7 @@ export interface TestLabOptions {
   readonly metrics?: boolean;
   readonly topology?: Topology;
   readonly delayMs?: number;
-  /** Replaces the default setup, which is that of `lab up`. */
+  /** Replaces the default setup. Pass `labUp` if the demo images must be loaded and not copied. */
   readonly up?: (lab: Lab, signal: AbortSignal) => Promise<void>;
 }
 
