@@ -35,6 +35,13 @@ test("runs every seed once, and a failed run stops the others without a second f
   assert.ok((await run("", ({ seed }) => seed !== 2)).includes(2));
 });
 
+test("after a failed run, every thread is told to stop and finishes its current seed", async () => {
+  const untilTold = `const endMs = Date.now() + 30_000;
+    while (seed > 1 && !require("node:worker_threads").receiveMessageOnPort(parentPort))
+      if (Date.now() > endMs) throw new Error("not told to stop")`;
+  assert.deepEqual(await run(`if (seed > 3) break; ${untilTold}`, ({ seed }) => seed !== 1), [1, 2, 3]);
+});
+
 test("a thread that exits before finishing its seeds is a failure, whatever the cause", async () => {
   await assert.rejects(
     run("if (seed === 3) process.exit(0)"),

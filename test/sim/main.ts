@@ -10,7 +10,7 @@
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { Worker, isMainThread, parentPort, workerData } from "node:worker_threads";
+import { Worker, isMainThread, parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import { wholeNumber } from "../support/whole-number.ts";
 import { REGRESSIONS } from "./regressions.ts";
@@ -53,7 +53,12 @@ async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
 }
 
 async function work(job: Job): Promise<void> {
-  for (const seed of job.seeds) defined(parentPort, "the parent").postMessage(await runOne(seed, job));
+  const parent = defined(parentPort, "the parent");
+  for (const seed of job.seeds) {
+    const report = await runOne(seed, job);
+    parent.postMessage(report);
+    if (report.outcome.violation !== undefined || receiveMessageOnPort(parent) !== undefined) process.exit();
+  }
 }
 
 /** Runs the seeds on several threads and stops soon after the first failure. Returns failures, lowest seed first. */

@@ -7,7 +7,7 @@ export interface Threads<Report extends { readonly seed: number }> {
   readonly seeds: readonly number[];
   /** How many threads run at once. */
   readonly threads: number;
-  /** Starts a thread that posts one report per seed and exits. */
+  /** Starts a thread that posts one report per seed and exits. A message tells it to skip its remaining seeds. */
   readonly start: (seeds: readonly number[]) => Worker;
   /** Receives a report. Returning false stops the remaining threads. */
   readonly take: (report: Report) => boolean;
@@ -25,8 +25,10 @@ export async function onThreads<Report extends { readonly seed: number }>(what: 
     workers.push(worker);
     worker.on("message", (report: Report) => {
       left.delete(report.seed);
-      if (!take(report)) isEnough = true;
-      if (isEnough) void worker.terminate();
+      if (take(report)) return;
+      isEnough = true;
+      // Node aborts if a thread is terminated while it creates a zlib stream.
+      for (const each of workers) each.postMessage("stop");
     });
     const code = await new Promise<number>((resolve, reject) => {
       worker.on("exit", resolve);
