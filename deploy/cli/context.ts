@@ -8,8 +8,8 @@ import type { PlanServiceResponse } from "../../proto/gen/control.ts";
 import type { PlannedStep } from "../../proto/gen/stacks.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import type { Files } from "../docker/compose/read-context.ts";
-import type { DaemonClient } from "./client/client.ts";
-import type { Target } from "./contexts/selection.ts";
+import type { DaemonClient } from "../client/client.ts";
+import type { Target } from "../client/contexts/selection.ts";
 
 export interface Context extends DaemonClient {
   readonly signal: AbortSignal;

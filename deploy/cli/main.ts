@@ -2,7 +2,7 @@
 
 import { CommanderError } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { COMPLETE, type OpenClient, type Target, openClient } from "./client/open.ts";
+import { COMPLETE, type OpenClient, type Target, openClient } from "../client/open.ts";
 import { type Context, failureText, warn } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
 import { helpText, terminalWidth } from "./help.ts";

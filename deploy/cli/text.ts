@@ -4,7 +4,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { VALUES_MAX } from "../../proto/base/value-limit.ts";
-import { readBounded } from "./small-files.ts";
+import { readBounded } from "../client/small-files.ts";
 
 const REPLACEMENT = "\uFFFD";
 /** Without it, a replacement character that the user typed cannot be told from an invalid byte. */

@@ -4,7 +4,7 @@
 import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import type { Service } from "../../proto/rpc/methods.ts";
-import { openClient } from "../cli/client/open.ts";
+import { openClient } from "./open.ts";
 
 export { type ErrorCode, SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 

@@ -12,9 +12,9 @@ import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
 import { VERSION } from "../version.ts";
 import { readCredentials } from "../docker/credentials/credentials.ts";
-import { DiskPressure } from "./disk-pressure.ts";
-import type { DaemonOptions } from "./options.ts";
-import { registryOptions } from "./registry-settings.ts";
+import { DiskPressure } from "./host/disk-pressure.ts";
+import type { DaemonOptions } from "./settings/options.ts";
+import { registryOptions } from "./settings/registry-settings.ts";
 
 /** A credential helper may have to query an external password store. */
 const CREDENTIAL_HELPER_MS = 10_000;

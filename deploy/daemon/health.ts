@@ -4,7 +4,7 @@ import type { AgentComponents } from "../../agent/index.ts";
 import { createClient } from "../../proto/rpc/client.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
 import { LocalService } from "../../proto/gen/local.ts";
-import type { Membership } from "./membership.ts";
+import type { Membership } from "./membership/membership.ts";
 
 /** Resolves once the daemon has answered a call on its own socket, as it would for the CLI. */
 export async function pingSocket(socket: string, signal: AbortSignal): Promise<void> {

@@ -29,19 +29,19 @@ import { VERSION } from "../version.ts";
 import { AuditLog } from "./access/audit/log.ts";
 import { Gate } from "./access/gate.ts";
 import { type EngineApi, openEngineApi } from "./http/listeners/api.ts";
-import { checkNotDockers, claimSocket, claimStateDir } from "./claim.ts";
+import { checkNotDockers, claimSocket, claimStateDir } from "./host/claim.ts";
 import { controlHandlers, localAccess, localHandlers } from "./grpc/handlers.ts";
 import { pingSocket } from "./health.ts";
 import { type DaemonContext, openComponents } from "./components.ts";
 import { checkPort, readCertificate } from "./dashboard/checks.ts";
-import { chooseImagePort } from "./image-port.ts";
+import { chooseImagePort } from "./images/image-port.ts";
 import { SwarmNode } from "./node.ts";
-import { securityWarnings } from "./security-warnings.ts";
+import { securityWarnings } from "./settings/security-warnings.ts";
 import { withNetworkService } from "./services/network-control.ts";
-import { claimStateLevel } from "./state-level.ts";
-import { type DaemonOptions, loadDaemonOptions } from "./options.ts";
-import { type Supervisor, reportTo, takeSupervisor } from "./systemd-notify.ts";
-import { validateOptions } from "./validate.ts";
+import { claimStateLevel } from "./host/state-level.ts";
+import { type DaemonOptions, loadDaemonOptions } from "./settings/options.ts";
+import { type Supervisor, reportTo, takeSupervisor } from "./host/systemd-notify.ts";
+import { validateOptions } from "./settings/validate.ts";
 
 /** Time for local calls to finish on shutdown. */
 const CLOSE_GRACE_MS = 1_000;

@@ -32,24 +32,24 @@ import type {
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { tlsChannel } from "../../proto/rpc/channel.ts";
-import { managerAddr } from "./addresses.ts";
+import { managerAddr } from "./addresses/addresses.ts";
 import { NodeLock, lockedError } from "./autolock/node-lock.ts";
 import { type LockedNode, startIfLocked } from "./autolock/start-locked.ts";
-import { type NodeAddresses, writeAddresses } from "./config.ts";
-import { diskUsage } from "./disk-usage.ts";
+import { type NodeAddresses, writeAddresses } from "./addresses/config.ts";
+import { diskUsage } from "./host/disk-usage.ts";
 import { notManager } from "./not-manager.ts";
 import { healthOf } from "./health.ts";
-import { shutDownNode } from "./host-shutdown.ts";
-import { withImageEvents } from "./image-events.ts";
+import { shutDownNode } from "./host/host-shutdown.ts";
+import { withImageEvents } from "./images/image-events.ts";
 import { nodeInfo } from "./services/info.ts";
-import { checkUnforcedLeave, hasUnfinishedLeave, leaveCluster, undoJoin } from "./leave-cluster.ts";
-import { type CreateGroup, forceNewCluster, foundCluster } from "./found-cluster.ts";
-import type { NodeAgentOptions } from "./node-agent.ts";
-import { ManagerServer, loadManagers, managerOptions } from "./manager-server.ts";
-import { Membership } from "./membership.ts";
-import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./own-addresses.ts";
-import { joinRaftGroup } from "./raft-group.ts";
-import { recertify } from "./rejoin.ts";
+import { checkUnforcedLeave, hasUnfinishedLeave, leaveCluster, undoJoin } from "./membership/leave-cluster.ts";
+import { type CreateGroup, forceNewCluster, foundCluster } from "./membership/found-cluster.ts";
+import type { NodeAgentOptions } from "./membership/node-agent.ts";
+import { ManagerServer, loadManagers, managerOptions } from "./membership/manager-server.ts";
+import { Membership } from "./membership/membership.ts";
+import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./addresses/own-addresses.ts";
+import { joinRaftGroup } from "./membership/raft-group.ts";
+import { recertify } from "./membership/rejoin.ts";
 
 /** How long `swarm join` waits for the first session. The join itself has already succeeded. */
 const FIRST_SESSION_MS = 10_000;

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
 import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import type { Bench } from "./main.ts";
 import type { BenchRow } from "./support/row.ts";
 import { BenchLab } from "./support/bench-lab.ts";

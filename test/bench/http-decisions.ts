@@ -1,7 +1,7 @@
 // Reports the autoscaler's and the canary judge's decisions on simulated traffic. The tests assert the same figures.
 
-import { simulateDay, simulateStep } from "../support/autoscale-simulation.ts";
-import { HEALTHY, simulateReleases } from "../support/canary-simulation.ts";
+import { simulateDay, simulateStep } from "../support/clusters/autoscale-simulation.ts";
+import { HEALTHY, simulateReleases } from "../support/clusters/canary-simulation.ts";
 import type { Bench } from "./main.ts";
 
 const SEEDS = Array.from({ length: 20 }, (_, index) => index + 1);

@@ -14,7 +14,7 @@ import { nodeDisk } from "../../manager/replication/storage/node-disk.ts";
 import { RaftStorage } from "../../manager/replication/storage/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
 import { bootstrapLog } from "../../manager/replication/replicated-log-offline.ts";
-import { MemoryNetwork } from "../support/memory-network.ts";
+import { MemoryNetwork } from "../support/raft/memory-network.ts";
 import { EtcdGroup } from "./support/etcd.ts";
 import { ratioOf } from "./support/statistics.ts";
 import type { Bench } from "./main.ts";

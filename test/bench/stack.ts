@@ -10,7 +10,7 @@ import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import type { Bench } from "./main.ts";
 import type { BenchRow } from "./support/row.ts";
 import { BenchLab } from "./support/bench-lab.ts";

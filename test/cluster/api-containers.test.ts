@@ -9,8 +9,8 @@ import { json, text } from "node:stream/consumers";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
-import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
-import { RawConnection } from "../support/raw-connection.ts";
+import { ApiClient, demultiplex, filtersQuery } from "../support/servers/api-client.ts";
+import { RawConnection } from "../support/servers/raw-connection.ts";
 import { eventually } from "./support/timeouts.ts";
 import { openStandaloneNode } from "./support/standalone-node.ts";
 

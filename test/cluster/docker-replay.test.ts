@@ -7,7 +7,7 @@ import { before, describe, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { startNodes } from "../../deploy/lab/up-down.ts";
 import { testEachFile } from "../raft/support/conformance.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { checkRawBuild, playBuilds } from "./replay/build-script.ts";
 import {
   busyboxFiles,

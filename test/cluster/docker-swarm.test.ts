@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { labUp } from "../../deploy/lab/up-down.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
-import { ApiClient, filtersQuery } from "../support/api-client.ts";
+import { ApiClient, filtersQuery } from "../support/servers/api-client.ts";
 import { bound } from "./support/timeouts.ts";
 import { DEMO } from "./support/network-probes.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";

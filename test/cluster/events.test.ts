@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { apiSocketOf } from "../../proto/base/socket-links.ts";
-import { ApiClient, filtersQuery } from "../support/api-client.ts";
+import { ApiClient, filtersQuery } from "../support/servers/api-client.ts";
 import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { defined } from "../../proto/base/assert.ts";
-import { untilPasses } from "../support/until-passes.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const SOURCE_BYTES_MAX = 3_800_000;

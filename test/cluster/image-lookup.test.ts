@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { bound } from "./support/timeouts.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
 import type { Ran } from "./support/program.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
-import { filtersQuery } from "../support/api-client.ts";
+import { filtersQuery } from "../support/servers/api-client.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { NetworkContainers, hostnameIn, until } from "./support/network-containers.ts";
 

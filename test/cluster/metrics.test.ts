@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { daemonPid } from "../../deploy/lab/process.ts";
-import { DOCUMENTED, METRICS_PAGE, valuesOf } from "../support/metrics.ts";
+import { DOCUMENTED, METRICS_PAGE, valuesOf } from "../support/docs/metrics.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
 import { eventually } from "./support/timeouts.ts";

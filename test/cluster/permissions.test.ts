@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { ROUTES } from "../../deploy/daemon/http/routes.ts";
-import { type TestUser, createTestUser } from "../support/users.ts";
+import { type TestUser, createTestUser } from "../support/manager/users.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
 

@@ -9,7 +9,7 @@ import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
 import { mountPrivateTmpfs } from "../../native/index.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { eventually } from "./support/timeouts.ts";
 import { DEMO } from "./support/network-probes.ts";
 import { mountsNaming } from "./support/leftovers.ts";

@@ -6,7 +6,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
-import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
+import { ApiClient, demultiplex, filtersQuery } from "../support/servers/api-client.ts";
 import { eventually } from "./support/timeouts.ts";
 import { DEMO } from "./support/network-probes.ts";
 import { leftovers } from "./support/leftovers.ts";

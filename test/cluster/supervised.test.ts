@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { NotifySocket } from "../support/notify-socket.ts";
+import { NotifySocket } from "../support/servers/notify-socket.ts";
 import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 

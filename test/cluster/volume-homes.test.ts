@@ -8,7 +8,7 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { volumeErrorOf } from "../../proto/model/volume/wait.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
 

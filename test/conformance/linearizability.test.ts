@@ -8,8 +8,8 @@ import { test } from "node:test";
 import { testEachFile } from "../raft/support/conformance.ts";
 import { type RegisterOperation, randomHistory } from "../raft/support/random-history.ts";
 import { SeededRandom } from "../raft/support/random.ts";
-import { type RegisterAnswer, type RegisterCall, parseJepsenLog, registerModel } from "../support/jepsen-log.ts";
-import { checkLinearizable } from "../support/linearizability.ts";
+import { type RegisterAnswer, type RegisterCall, parseJepsenLog, registerModel } from "../support/raft/jepsen-log.ts";
+import { checkLinearizable } from "../support/raft/linearizability.ts";
 
 testEachFile(
   "linearizability",

@@ -16,7 +16,7 @@ import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { makeTask } from "../support/tasks.ts";
+import { makeTask } from "../support/fixtures/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { bound } from "./support/harness.ts";
 import { makeTestBed } from "./support/tiny-root.ts";

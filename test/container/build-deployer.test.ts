@@ -15,8 +15,8 @@ import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
 import { BASE, type Built, openBuildNode } from "../build/support/node.ts";
-import { memoryStore } from "../support/cluster-state.ts";
-import { LOCAL } from "../support/network-control.ts";
+import { memoryStore } from "../support/manager/cluster-state.ts";
+import { LOCAL } from "../support/clusters/network-control.ts";
 import { testClient } from "../support/registry/client.ts";
 import { startMockRegistry } from "../support/registry/mock-registry.ts";
 import {

@@ -11,7 +11,7 @@ import { afterEach, test } from "node:test";
 import { BuildError, type BuildRequest } from "../../agent/index.ts";
 import { entriesOf } from "../build/support/image-files.ts";
 import { BASE, contextOf, openBuildNode } from "../build/support/node.ts";
-import { spinUntil } from "../support/spin-until.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
 
 const { build, dir, engine, images } = await openBuildNode("run");
 const FROM = `FROM ${BASE}\n`;

@@ -19,7 +19,7 @@ import type { ExecOpen, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { makeTask } from "../support/tasks.ts";
+import { makeTask } from "../support/fixtures/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { type TestBed, makeTestBed } from "./support/tiny-root.ts";
 

@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { openCgroups } from "../../native/index.ts";
 import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
 import { HealthConfig, Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import { spinUntil } from "../support/spin-until.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
 import { NEVER, exec, execOf, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 

@@ -16,7 +16,7 @@ import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { imageWithDigest } from "../../proto/model/image/service-image.ts";
 import type { Repositories, StoredBackup } from "../../proto/model/volume/repository.ts";
-import { LOCAL } from "../support/network-control.ts";
+import { LOCAL } from "../support/clusters/network-control.ts";
 import { assertClean, load, openStore, refused, signal } from "./support/image-archives.ts";
 import { type Backup, ImageCluster, restore } from "./support/image-cluster.ts";
 import { dockerArchive, hex, upper, webOne } from "./support/image-recipes.ts";

@@ -10,7 +10,7 @@ import type { ImageStoreOptions, Origin } from "../../agent/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { matchNeeds } from "../../proto/model/image/needs.ts";
-import { FakeOrigin } from "../support/fake-origin.ts";
+import { FakeOrigin } from "../support/agent/fake-origin.ts";
 import {
   assertClean,
   bytesOf,

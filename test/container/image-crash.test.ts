@@ -6,7 +6,7 @@ import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { ImageStore } from "../../agent/index.ts";
-import { digestOf } from "../support/fake-origin.ts";
+import { digestOf } from "../support/agent/fake-origin.ts";
 import { crashImages } from "./support/crash-images.ts";
 import { killedAt } from "./support/image-crash.ts";
 import { assertClean, bytesOf, layerDirs, load, openStore, pull, scratch, signal } from "./support/image-archives.ts";

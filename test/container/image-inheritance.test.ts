@@ -6,7 +6,7 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
-import { ManualClock } from "../support/manual-clock.ts";
+import { ManualClock } from "../support/time/manual-clock.ts";
 import { load, openStore, signal } from "./support/image-archives.ts";
 import { ImageCluster } from "./support/image-cluster.ts";
 import { dockerArchive, webOne, webTwo } from "./support/image-recipes.ts";

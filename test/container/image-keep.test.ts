@@ -7,7 +7,7 @@ import type { ImageStore } from "../../agent/image/store/image-store.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
-import { FakeOrigin } from "../support/fake-origin.ts";
+import { FakeOrigin } from "../support/agent/fake-origin.ts";
 import { load, openStore, pull, refused, signal, statuses } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, webOne, webTwo } from "./support/image-recipes.ts";
 

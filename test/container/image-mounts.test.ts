@@ -11,7 +11,7 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { makeTask } from "../support/tasks.ts";
+import { makeTask } from "../support/fixtures/tasks.ts";
 import { NEVER, logOf, openEngine } from "./support/engine.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { makeTestBed } from "./support/tiny-root.ts";

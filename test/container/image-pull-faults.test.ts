@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Descriptor } from "../../agent/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
+import { digestOf, FakeOrigin, OCI } from "../support/agent/fake-origin.ts";
 import { assertClean, layerDirs, load, openStore, pull, refused, scratch } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";
 

@@ -5,7 +5,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Descriptor } from "../../agent/index.ts";
-import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
+import { digestOf, FakeOrigin, OCI } from "../support/agent/fake-origin.ts";
 import { sampleImage } from "../support/registry/sample-image.ts";
 import { assertClean, layerDirs, load, openStore, pull, refused, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, layerOf, upper, webOne } from "./support/image-recipes.ts";

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import type { ImageStore, OutgoingImage } from "../../agent/index.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
-import { digestOf, FakeOrigin, OCI } from "../support/fake-origin.ts";
+import { digestOf, FakeOrigin, OCI } from "../support/agent/fake-origin.ts";
 import { bytesOf, load, openStore, pull, refused, scratch, signal } from "./support/image-archives.ts";
 import { base, dockerArchive, upper, webOne, webTwo } from "./support/image-recipes.ts";
 

@@ -11,7 +11,7 @@ import { createServer as createTlsServer } from "node:tls";
 import type { EngineContainer } from "../../agent/index.ts";
 import { openCgroups } from "../../native/index.ts";
 import { logFields } from "../../proto/model/task/log-driver.ts";
-import { untilPasses } from "../support/until-passes.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { makeCertificates } from "../support/registry/certificates.ts";
 import { NEVER, type TestEngine, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";

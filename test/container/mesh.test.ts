@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, after, before, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
-import { spinUntil } from "../support/spin-until.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
 import { type LabNode, type LabTask, MeshLab, inside } from "./support/mesh-lab.ts";
 import { LOST_MS, MeshPeer } from "./support/mesh-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";

@@ -11,8 +11,8 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { checkKernel } from "../../native/index.ts";
-import { spinUntil } from "../support/spin-until.ts";
-import { untilPasses } from "../support/until-passes.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { BridgeLab, FAMILIES, NODE, OUTSIDE, OUTSIDE_V6, bound, inside, ports, sh } from "./support/bridge-lab.ts";
 import { LOST_MS, Peer, call } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";

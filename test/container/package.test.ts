@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { readSbom } from "../../deploy/packaging/sbom.ts";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
 import { checkPackagedHaproxy } from "../http/support/packaged-haproxy.ts";
-import { DASHBOARD_PACKAGES, checkServesPage } from "../support/packaged-dashboard.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../support/servers/packaged-dashboard.ts";
 import { assertValidSbom } from "./support/cyclonedx.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));

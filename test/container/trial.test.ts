@@ -18,7 +18,7 @@ import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../proto/model/task/state.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { makeTask } from "../support/tasks.ts";
+import { makeTask } from "../support/fixtures/tasks.ts";
 import { openEngine } from "./support/engine.ts";
 import { makeExecutor, noNetwork } from "./support/executor.ts";
 import { bound } from "./support/harness.ts";

@@ -29,7 +29,7 @@ import { VolumeTool } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
-import { spinUntil } from "../support/spin-until.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
 import { bound } from "./support/harness.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 import { setXattrOf, xattrsOf } from "./support/xattr.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ACCEPTED_SERVICES, serviceBody } from "../support/accepted-services.ts";
+import { ACCEPTED_SERVICES, serviceBody } from "../support/fixtures/accepted-services.ts";
 import { openDaemons } from "./support/differential.ts";
 
 const daemons = await openDaemons("accept");

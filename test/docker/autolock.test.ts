@@ -6,7 +6,7 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { bound } from "../cluster/support/timeouts.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { DOCKER_CLI, startDockerd } from "./support/dockerd.ts";
 
 const lab = await openTestLab({ name: "dlock", workers: 0 });

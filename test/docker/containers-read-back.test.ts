@@ -1,7 +1,7 @@
 // Compares how dockerd and tsswarmd create and return generated containers.
 
 import { test } from "node:test";
-import { type ApiClient, filtersQuery } from "../support/api-client.ts";
+import { type ApiClient, filtersQuery } from "../support/servers/api-client.ts";
 import { CONTAINER_REQUESTS, NETWORK, PEER } from "./support/container-requests.ts";
 import { assertSameAsDocker, openDaemons } from "./support/differential.ts";
 

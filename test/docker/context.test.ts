@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeContext } from "../../deploy/cli/contexts/store.ts";
+import { writeContext } from "../../deploy/client/contexts/store.ts";
 import { runProgram } from "../cluster/support/program.ts";
-import { runCommand } from "../support/run-command.ts";
+import { runCommand } from "../support/cli/run-command.ts";
 import { TLS, scratch, serveManager } from "../unit/deploy/cli/remote/fixtures.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";
 

@@ -12,7 +12,7 @@ import { openCgroups } from "../../native/index.ts";
 import { logFields } from "../../proto/model/task/log-driver.ts";
 import { NEVER, logOf, openEngine } from "../container/support/engine.ts";
 import { makeTestBed } from "../container/support/tiny-root.ts";
-import { untilPasses } from "../support/until-passes.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { journalEntries, startJournald, startRsyslog } from "./support/collectors.ts";
 import { startDockerd } from "./support/dockerd.ts";
 

@@ -2,7 +2,7 @@
 
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ApiClient, filtersQuery } from "../support/api-client.ts";
+import { type ApiClient, filtersQuery } from "../support/servers/api-client.ts";
 import { fc } from "../support/fast-check.ts";
 import { assertSameAsDocker, openDaemons, someOf } from "./support/differential.ts";
 

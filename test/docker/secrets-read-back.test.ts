@@ -1,7 +1,7 @@
 // Compares how dockerd and tsswarmd store and return generated secrets and configs.
 
 import { test } from "node:test";
-import type { ApiClient } from "../support/api-client.ts";
+import type { ApiClient } from "../support/servers/api-client.ts";
 import { fc } from "../support/fast-check.ts";
 import { assertSameAsDocker, openDaemons, someOf } from "./support/differential.ts";
 

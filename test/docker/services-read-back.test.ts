@@ -7,7 +7,7 @@ import { mergeJson } from "../../deploy/docker/json/swarm/json-paths.ts";
 import type { Json } from "../../deploy/docker/json/value.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { type ApiClient, filtersQuery } from "../support/api-client.ts";
+import { type ApiClient, filtersQuery } from "../support/servers/api-client.ts";
 import { fc } from "../support/fast-check.ts";
 import { assertSameAsDocker, openDaemons, withNames } from "./support/differential.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { INVALID_TEMPLATES, TEMPLATES } from "../support/templates.ts";
+import { INVALID_TEMPLATES, TEMPLATES } from "../support/fixtures/templates.ts";
 import { startDockerd } from "./support/dockerd.ts";
 
 test("dockerd renders and rejects the templates as the table says", async (t) => {

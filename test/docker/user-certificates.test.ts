@@ -12,7 +12,7 @@ import { UserAuthority } from "../../manager/ca/user-authority.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { runProgram } from "../cluster/support/program.ts";
-import { newUserKey } from "../support/users.ts";
+import { newUserKey } from "../support/manager/users.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";
 
 test("docker verifies a manager by address and by name, and presents a user's certificate", async (t) => {

@@ -8,7 +8,7 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { DOCKER_CLI } from "./support/dockerd.ts";
 
 const lab = await openTestLab({ name: "duser", workers: 0 });

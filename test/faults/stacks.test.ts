@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import type { Ran } from "../cluster/support/program.ts";
-import { SHOP } from "../support/shop.ts";
+import { SHOP } from "../support/fixtures/shop.ts";
 import { FaultLab } from "./support/fault-lab.ts";
 
 const faults = await FaultLab.open({ name: "stacks", managers: 3 });

@@ -9,7 +9,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RouteResources } from "../../proto/gen/routes.ts";
 import { parseRoute } from "../../proto/model/routes/text.ts";
-import { endpoint, route } from "../support/routing-table.ts";
+import { endpoint, route } from "../support/fixtures/routing-table.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { authService } from "./support/auth-fixture.ts";
 import { fakeTask } from "./support/fake-task.ts";

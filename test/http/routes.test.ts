@@ -10,9 +10,9 @@ import { BIN_DIR } from "../../deploy/lab/process.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { ApiClient } from "../support/api-client.ts";
-import { passwordFile } from "../support/password-file.ts";
-import { certificateFor } from "../support/route-cluster.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
+import { passwordFile } from "../support/fixtures/password-file.ts";
+import { certificateFor } from "../support/clusters/route-cluster.ts";
 import { untilServed } from "./support/route-probes.ts";
 
 const DEMO = "tsswarm/demo:1";

@@ -9,7 +9,7 @@ import { openForward } from "../cluster/dashboard/support/forward.ts";
 import type { Ran } from "../cluster/support/program.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { createTestUser } from "../support/users.ts";
+import { createTestUser } from "../support/manager/users.ts";
 
 /** Browsers resolve it to the loopback address. */
 const HOST = "dash.localhost";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { until } from "../cluster/support/network-containers.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DOCUMENTED, valuesOf } from "../support/metrics.ts";
+import { DOCUMENTED, valuesOf } from "../support/docs/metrics.ts";
 
 /** Serves "/", and fails "/cgi-bin/fail" with a 500. */
 const SERVE = `mkdir -p /www/cgi-bin; echo ok >/www/index.html

@@ -11,7 +11,7 @@ import { openStore, scratch, signal } from "../container/support/image-archives.
 import { dockerArchive, webOne } from "../container/support/image-recipes.ts";
 import { testClient } from "../support/registry/client.ts";
 import { type RealRegistry, startRegistry } from "../support/registry/real-registry.ts";
-import { type CommandSetup, runCommand } from "../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../support/cli/run-command.ts";
 
 const registries: RealRegistry[] = [];
 after(() => Promise.all(registries.map((registry) => registry.stop())));

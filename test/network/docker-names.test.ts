@@ -11,7 +11,7 @@ import { Docker } from "../bench/support/docker.ts";
 import { bound } from "../cluster/support/timeouts.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { ApiClient } from "../support/api-client.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { NameScene } from "./support/name-fixture.ts";
 
 type Row = readonly [asker: string, asked: string, answer: string, dockersAnswer?: string];

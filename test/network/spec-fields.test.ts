@@ -11,7 +11,7 @@ import type { NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { bound } from "../cluster/support/timeouts.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "../cluster/support/traffic.ts";
-import { certificateFor } from "../support/route-cluster.ts";
+import { certificateFor } from "../support/clusters/route-cluster.ts";
 import {
   BACK_SUBNET,
   FIRST_VERSION,

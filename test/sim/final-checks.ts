@@ -1,7 +1,7 @@
 // Checks the managers' state, the clients' results and the running tasks once the cluster has settled.
 
 import { errorText } from "../../proto/base/errors.ts";
-import { checkLinearizable } from "../support/linearizability.ts";
+import { checkLinearizable } from "../support/raft/linearizability.ts";
 import { canonicalState } from "./canonical-state.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Running } from "./machine.ts";

@@ -3,7 +3,7 @@
 import type { HostProbe } from "../../manager/dispatcher/liveness/host-watch.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { errorText } from "../../proto/base/errors.ts";
-import { checkClusterInvariants } from "../support/cluster-invariants.ts";
+import { checkClusterInvariants } from "../support/clusters/cluster-invariants.ts";
 import { createMachines } from "./admin.ts";
 import type { SimCluster } from "./cluster.ts";
 import { DrainChecks } from "./drain-checks.ts";

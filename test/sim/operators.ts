@@ -21,8 +21,8 @@ import {
   VolumePolicy,
 } from "../../proto/gen/specs.ts";
 import { type NormalizedService, type NormalizedServiceSpec, normalizeCluster } from "../../proto/model/objects.ts";
-import { LOCAL } from "../support/network-control.ts";
-import { NFS, type SpecOptions, local, specOf } from "../support/volume-cluster.ts";
+import { LOCAL } from "../support/clusters/network-control.ts";
+import { NFS, type SpecOptions, local, specOf } from "../support/clusters/volume-cluster.ts";
 import type { SimAgent } from "./agent.ts";
 import type { Hosts } from "./hosts.ts";
 import { tolerating } from "./users.ts";

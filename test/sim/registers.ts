@@ -8,7 +8,7 @@ import type { Random } from "../../proto/base/random.ts";
 import { Node } from "../../proto/gen/objects.ts";
 import { NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
-import type { Model, Operation } from "../support/linearizability.ts";
+import type { Model, Operation } from "../support/raft/linearizability.ts";
 
 /** A swap writes a unique value and returns the previous one. */
 export type RegisterInput = { readonly kind: "read" } | { readonly kind: "swap"; readonly value: number };

@@ -9,8 +9,8 @@ import type { Random } from "../../proto/base/random.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
-import { LOCAL } from "../support/network-control.ts";
-import { SHOP, assertRelease, shop } from "../support/shop.ts";
+import { LOCAL } from "../support/clusters/network-control.ts";
+import { SHOP, assertRelease, shop } from "../support/fixtures/shop.ts";
 import type { Running } from "./machine.ts";
 
 const NEWEST = { stack: "shop", requestId: "" };

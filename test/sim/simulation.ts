@@ -2,7 +2,7 @@
 // cluster must settle. The same seed gives the same run, event by event.
 
 import { getEventListeners } from "node:events";
-import { LOCAL } from "../support/network-control.ts";
+import { LOCAL } from "../support/clusters/network-control.ts";
 import { startAgents, startClients, startUsers } from "./actors.ts";
 import { SimCluster, type SimulationOptions } from "./cluster.ts";
 import { runFinalChecks } from "./final-checks.ts";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../cluster/support/timeouts.ts";
-import { valuesOf } from "../support/metrics.ts";
+import { valuesOf } from "../support/docs/metrics.ts";
 import { PATIENCE_MS } from "./support/machine.ts";
 import { INSTALL, bootPair, formCluster, install } from "./support/pair.ts";
 import { type Task, runOnBoth, tasksOf, untilTasks } from "./support/tasks.ts";

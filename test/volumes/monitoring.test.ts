@@ -9,7 +9,7 @@ import { row } from "../cluster/dashboard/support/tables.ts";
 import { openViewer } from "../cluster/dashboard/support/viewer.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { DOCUMENTED, valuesOf } from "../support/metrics.ts";
+import { DOCUMENTED, valuesOf } from "../support/docs/metrics.ts";
 
 const lab = await openTestLab({ name: "vmon", workers: 1, metrics: true });
 const WRITER = [

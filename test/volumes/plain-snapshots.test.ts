@@ -16,7 +16,7 @@ import { systemClock as clock } from "../../proto/base/clock.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { NEVER, openEngine } from "../container/support/engine.ts";
 import { makeTestBed } from "../container/support/tiny-root.ts";
-import { spinUntil } from "../support/spin-until.ts";
+import { spinUntil } from "../support/time/spin-until.ts";
 import {
   createVolume,
   describeTree,

@@ -5,7 +5,7 @@ import { parseCsvFields } from "../../../proto/base/csv.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { TypedOption } from "../../../proto/gen/buildkit.ts";
 import type { Context } from "../context.ts";
-import { readBounded } from "../small-files.ts";
+import { readBounded } from "../../client/small-files.ts";
 
 export type Output =
   | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes: boolean }

@@ -5,7 +5,7 @@ import { FileKind } from "../../../proto/gen/files.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { ownName } from "../client/containers.ts";
+import { ownName } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
 
 /** Short, because the user is waiting at the prompt. */
@@ -27,7 +27,7 @@ function fileNames(kind: FileKind): NameQuery {
 }
 
 const KINDS: Readonly<Record<string, NameQuery>> = {
-  context: async ({ env }) => (await import("../contexts/store.ts")).contextNames(env),
+  context: async ({ env }) => (await import("../../client/contexts/store.ts")).contextNames(env),
   container: async (context) => (await (await context.containers()).list({ all: true })).map(ownName),
   service: async (context, signal) => {
     const { services } = await collectPages((await context.control()).listServices(ALL, { signal }));

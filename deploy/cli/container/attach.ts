@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { DetachKeys } from "../../docker/json/detach-keys.ts";
 import type { ContainerDetails } from "../../docker/json/responses.ts";
-import type { Hijacked } from "../client/containers.ts";
+import type { Hijacked } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
 import { addSwitch, validatedBy } from "../options.ts";
 import { checkTerminal } from "../terminal.ts";

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json/value.ts";
-import type { ObjectKind } from "../client/system.ts";
+import type { ObjectKind } from "../../client/api/system.ts";
 import type { Context } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
-import type { StateChange, StopOptions } from "../client/containers.ts";
+import type { StateChange, StopOptions } from "../../client/api/containers.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";

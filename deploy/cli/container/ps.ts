@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerSummary } from "../../docker/json/responses.ts";
-import { ownName } from "../client/containers.ts";
+import { ownName } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { labelTexts } from "../format/labels.ts";

@@ -1,7 +1,7 @@
 // Connects the CLI's streams and terminal to a container or exec until its output ends or the user detaches.
 
 import { DetachKeys } from "../../docker/json/detach-keys.ts";
-import type { Hijacked, TerminalSize } from "../client/containers.ts";
+import type { Hijacked, TerminalSize } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
 import { showOutput } from "./output.ts";
 import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";

@@ -9,9 +9,16 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { addCreate, addImport } from "./create.ts";
 import { addExport } from "./export.ts";
-import { expiryOf, parseContext } from "./parse.ts";
-import { DATA_VARIABLE, DEFAULT_CONTEXT, type Env, type Target, savedContext, select } from "./selection.ts";
-import { contextNames, hasContext, readContext, removeContext, useContext } from "./store.ts";
+import { expiryOf, parseContext } from "../../client/contexts/parse.ts";
+import {
+  DATA_VARIABLE,
+  DEFAULT_CONTEXT,
+  type Env,
+  type Target,
+  savedContext,
+  select,
+} from "../../client/contexts/selection.ts";
+import { contextNames, hasContext, readContext, removeContext, useContext } from "../../client/contexts/store.ts";
 
 export function addContext(command: Command, context: Context): void {
   const { env } = context;

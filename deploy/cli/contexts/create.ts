@@ -4,10 +4,10 @@ import type { Command } from "commander";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { collect } from "../options.ts";
-import { readBounded, readInput } from "../small-files.ts";
-import { type StoredContext, checkContext, expiryOf, parseContext } from "./parse.ts";
-import type { Env } from "./selection.ts";
-import { hasContext, readContext, writeContext } from "./store.ts";
+import { readBounded, readInput } from "../../client/small-files.ts";
+import { type StoredContext, checkContext, expiryOf, parseContext } from "../../client/contexts/parse.ts";
+import type { Env } from "../../client/contexts/selection.ts";
+import { hasContext, readContext, writeContext } from "../../client/contexts/store.ts";
 
 interface CreateOptions {
   readonly docker?: readonly string[];

@@ -7,9 +7,9 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { TAR_END, memberBlocks } from "../../../proto/base/tar-blocks.ts";
 import { saveArchive } from "../archive-file.ts";
 import { type Context, warn } from "../context.ts";
-import { parseEndpoint } from "./endpoint.ts";
-import type { StoredContext } from "./parse.ts";
-import { contextText, readContext } from "./store.ts";
+import { parseEndpoint } from "../../client/contexts/endpoint.ts";
+import type { StoredContext } from "../../client/contexts/parse.ts";
+import { contextText, readContext } from "../../client/contexts/store.ts";
 
 export function addExport(command: Command, context: Context): void {
   command

@@ -4,8 +4,8 @@ import { statSync } from "node:fs";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Lab, labNodePaths, listLabs, readLab } from "../../lab/lab.ts";
-import type { DaemonClient } from "../client/client.ts";
-import type { Env, Target } from "../contexts/selection.ts";
+import type { DaemonClient } from "../../client/client.ts";
+import type { Env, Target } from "../../client/contexts/selection.ts";
 import { type Source, connectUntil } from "./source.ts";
 
 const PROBE_MS = 3_000;

@@ -2,9 +2,9 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Access } from "../../dashboard/server/access.ts";
-import type { DaemonClient } from "../client/client.ts";
-import { openClient } from "../client/open.ts";
-import { DEFAULT_CONTEXT, type Target, select, socketPathOf } from "../contexts/selection.ts";
+import type { DaemonClient } from "../../client/client.ts";
+import { openClient } from "../../client/open.ts";
+import { DEFAULT_CONTEXT, type Target, select, socketPathOf } from "../../client/contexts/selection.ts";
 
 export type Source = Pick<Access, "cluster" | "connect">;
 

@@ -5,10 +5,10 @@ import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/bas
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { CreateDashboardLinkResponse } from "../../../proto/gen/local.ts";
 import { type Context, print, warn } from "../context.ts";
-import type { StoredContext } from "../contexts/parse.ts";
-import { resolveSelection } from "../contexts/resolve.ts";
-import { DATA_VARIABLE, type Target, select } from "../contexts/selection.ts";
-import { contextText } from "../contexts/store.ts";
+import type { StoredContext } from "../../client/contexts/parse.ts";
+import { resolveSelection } from "../../client/contexts/resolve.ts";
+import { DATA_VARIABLE, type Target, select } from "../../client/contexts/selection.ts";
+import { contextText } from "../../client/contexts/store.ts";
 import { connectUntil } from "./source.ts";
 
 export async function printLink(context: Context, target: Target): Promise<void> {

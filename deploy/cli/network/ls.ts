@@ -1,7 +1,7 @@
 // `tsswarm network ls`.
 
 import type { ListedNetwork } from "../../docker/json/network.ts";
-import { listClusterNetworks } from "../client/networks.ts";
+import { listClusterNetworks } from "../../client/api/networks.ts";
 import type { Context } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";

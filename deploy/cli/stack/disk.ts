@@ -4,7 +4,7 @@
 import { existsSync, statSync } from "node:fs";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { Files } from "../../docker/compose/read-context.ts";
-import { readBounded } from "../small-files.ts";
+import { readBounded } from "../../client/small-files.ts";
 import { linesOf } from "../text.ts";
 
 export function diskFiles(stdin?: Buffer): Files {

@@ -10,7 +10,7 @@ import type { ConvertedStack } from "../../docker/compose/stack/stack.ts";
 import { type Context, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { collect } from "../options.ts";
-import { readInput } from "../small-files.ts";
+import { readInput } from "../../client/small-files.ts";
 import { type ConsentOptions, objectionOf } from "./consent.ts";
 import { diskFiles } from "./disk.ts";
 import { ProjectPaths } from "./project-paths.ts";

@@ -11,7 +11,7 @@ import type { Context } from "../context.ts";
 import { checkDaemonSupports } from "../daemon-feature.ts";
 import { validatedBy } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
-import { readBounded, readInput } from "../small-files.ts";
+import { readBounded, readInput } from "../../client/small-files.ts";
 
 export interface RedisOptions {
   readonly redisUrlStdin?: boolean;

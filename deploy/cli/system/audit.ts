@@ -9,7 +9,7 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import type { DaemonClient } from "../client/client.ts";
+import type { DaemonClient } from "../../client/client.ts";
 import { type Context, failureText, warn, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";

@@ -6,7 +6,7 @@ import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import type { IssuedCredential } from "../../../proto/gen/users.ts";
 import { type Context, warn } from "../context.ts";
-import type { ContextFile } from "../contexts/file.ts";
+import type { ContextFile } from "../../client/contexts/file.ts";
 
 /** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
 export function parsePeriod(text: string): number {

@@ -4,7 +4,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { LOCKED_ALERT } from "../../../proto/model/autolock/locked.ts";
 import { Listener } from "../../../proto/rpc/listener.ts";
-import { splitHostPort } from "../addresses.ts";
+import { splitHostPort } from "../addresses/addresses.ts";
 
 export interface LockedPort {
   /** Only logs a failure, because the unlock reports a port that is in use. */

@@ -12,7 +12,7 @@ import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { DiskLock, type LockFile } from "../../../proto/model/autolock/disk-lock.ts";
 import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
-import { raiseStateLevel } from "../state-level.ts";
+import { raiseStateLevel } from "../host/state-level.ts";
 
 const CREDENTIAL = "tsswarm-unlock-key";
 

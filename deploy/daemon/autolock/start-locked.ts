@@ -4,9 +4,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type IdentityOptions, NodeIdentity, readPublicIdentity } from "../../../agent/index.ts";
 import { errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { NodeAgent, type NodeAgentOptions } from "../node-agent.ts";
-import { currentAddresses } from "../own-addresses.ts";
-import type { NodeAddresses } from "../config.ts";
+import { NodeAgent, type NodeAgentOptions } from "../membership/node-agent.ts";
+import { currentAddresses } from "../addresses/own-addresses.ts";
+import type { NodeAddresses } from "../addresses/config.ts";
 import { type LockedPort, lockedPort } from "./locked-port.ts";
 import { type NodeLock, lockedError } from "./node-lock.ts";
 

@@ -8,7 +8,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
 import type { Certificate } from "../../dashboard/team/messages.ts";
 import { checkKeyPair, readPem } from "../http/listeners/tls.ts";
-import type { ListenAddr } from "../listen-addr.ts";
+import type { ListenAddr } from "../addresses/listen-addr.ts";
 import type { DashboardOptions } from "./options.ts";
 
 /** The process of a daemon that was killed holds the port for a short time. */

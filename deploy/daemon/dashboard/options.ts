@@ -3,7 +3,7 @@
 import { isAbsolute } from "node:path";
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { type ListenAddr, parseListenAddr } from "../listen-addr.ts";
+import { type ListenAddr, parseListenAddr } from "../addresses/listen-addr.ts";
 
 const DASHBOARD_PORT = 7443;
 

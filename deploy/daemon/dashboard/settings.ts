@@ -3,7 +3,7 @@
 import { hostname } from "node:os";
 import { DASHBOARD_MANAGER_PATH } from "../../../proto/model/routes/dashboard.ts";
 import type { Settings } from "../../dashboard/team/messages.ts";
-import { joinHostPort } from "../addresses.ts";
+import { joinHostPort } from "../addresses/addresses.ts";
 import type { DashboardOptions } from "./options.ts";
 
 const ALL_ADDRESSES = ["", "0.0.0.0", "::"];

@@ -93,7 +93,7 @@ export function localHandlers(
       for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },
     recoverCluster: async (request, { signal }) =>
-      (await import("../recover.ts")).recoverCluster({ node, repositories }, request, signal),
+      (await import("../membership/recover.ts")).recoverCluster({ node, repositories }, request, signal),
     async *restoreCluster(requests, { signal }) {
       const { header, backup } = await openRestore(requests);
       yield await node.restore({ header, backup }, signal);

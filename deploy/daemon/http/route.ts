@@ -12,7 +12,7 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../../docker/json/responses.ts";
 import type { Gate } from "../access/gate.ts";
 import type { RouteKey } from "../access/route-permissions.ts";
-import type { DaemonOptions } from "../options.ts";
+import type { DaemonOptions } from "../settings/options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
 import type { Peer } from "./server/peer.ts";
 import type { ApiRequest } from "./server/request.ts";

@@ -1,6 +1,6 @@
 // Parses --metrics-addr.
 
-import { type ListenAddr, parseListenAddr } from "../listen-addr.ts";
+import { type ListenAddr, parseListenAddr } from "../addresses/listen-addr.ts";
 
 /** The same port as Docker uses. */
 export const METRICS_PORT = 9323;

@@ -4,9 +4,9 @@
 import type { AgentComponents } from "../../../agent/index.ts";
 import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/monitoring/metrics.ts";
-import { joinHostPort } from "../addresses.ts";
+import { joinHostPort } from "../addresses/addresses.ts";
 import type { DaemonContext } from "../components.ts";
-import type { Membership } from "../membership.ts";
+import type { Membership } from "../membership/membership.ts";
 import type { SwarmNode } from "../node.ts";
 import type { MetricsAddr } from "./address.ts";
 import { ContainerLabels } from "./container-labels.ts";

@@ -8,9 +8,9 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { InfoResponse, InfoResponse_LocalNodeState, type ManagerInfo } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { VERSION } from "../../version.ts";
-import { splitHostPort } from "../addresses.ts";
+import { splitHostPort } from "../addresses/addresses.ts";
 import type { LockedNode } from "../autolock/start-locked.ts";
-import type { Membership } from "../membership.ts";
+import type { Membership } from "../membership/membership.ts";
 
 /** Limits the wait when the cluster has no leader. */
 const NODES_MS = 5_000;

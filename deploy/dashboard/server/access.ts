@@ -1,6 +1,6 @@
 // How the dashboard reaches the cluster on behalf of one signed-in user. It has no other connection.
 
-import type { DaemonClient } from "../../cli/client/client.ts";
+import type { DaemonClient } from "../../client/client.ts";
 
 export interface Access {
   /** The context, lab or manager, for the page's header. */

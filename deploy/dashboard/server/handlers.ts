@@ -3,7 +3,7 @@
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import type { DaemonClient } from "../../cli/client/client.ts";
+import type { DaemonClient } from "../../client/client.ts";
 import type { Stream, View } from "../api/common.ts";
 import type { Access } from "./access.ts";
 import type { Snapshot } from "./cluster/snapshot.ts";

@@ -3,9 +3,9 @@
 import type { Socket } from "node:net";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { daemonError } from "../../cli/client/errors.ts";
-import { openDialedClient } from "../../cli/client/remote/dialed.ts";
-import { closeOnAbort } from "../../cli/client/remote/link.ts";
+import { daemonError } from "../../client/errors.ts";
+import { openDialedClient } from "../../client/transport/remote/dialed.ts";
+import { closeOnAbort } from "../../client/transport/remote/link.ts";
 import type { Access } from "../server/access.ts";
 import type { DaemonMessage, ServerMessage } from "./messages.ts";
 

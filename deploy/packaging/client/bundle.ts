@@ -6,7 +6,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 
 const STAND_INS = "deploy/packaging/client/stand-ins.ts";
 const REPLACED: Readonly<Record<string, string>> = {
-  "deploy/cli/client/no-daemon.ts": STAND_INS,
+  "deploy/client/transport/no-daemon.ts": STAND_INS,
   "deploy/cli/dashboard/lab.ts": STAND_INS,
   "deploy/cli/doctor/doctor.ts": STAND_INS,
   "deploy/cli/lab/lab.ts": STAND_INS,

@@ -5,7 +5,7 @@ import { labNodePaths, nodeOf } from "../../../deploy/lab/lab.ts";
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { createTestUser } from "../../support/users.ts";
+import { createTestUser } from "../../support/manager/users.ts";
 import { BenchLab } from "./bench-lab.ts";
 import { type ManagerEnd, ManagerGroup } from "./manager-group.ts";
 

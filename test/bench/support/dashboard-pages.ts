@@ -3,7 +3,7 @@
 
 import { json } from "node:stream/consumers";
 import { WebSocket } from "ws";
-import { DATA_VARIABLE } from "../../../deploy/cli/contexts/selection.ts";
+import { DATA_VARIABLE } from "../../../deploy/client/contexts/selection.ts";
 import { connectUntil } from "../../../deploy/cli/dashboard/source.ts";
 import { applyPatch } from "../../../deploy/dashboard/api/patch.ts";
 import {

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { spinUntil } from "../../support/spin-until.ts";
+import { spinUntil } from "../../support/time/spin-until.ts";
 import { type LabNode, type LabTask, MeshLab, TARGET_PORT, inside } from "../../container/support/mesh-lab.ts";
 import { printRows } from "./own-namespaces.ts";
 import type { BenchRow } from "./row.ts";

@@ -2,7 +2,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { type Lab, labDir, labNodePaths } from "../../../deploy/lab/lab.ts";
-import { startSshd } from "../../support/sshd.ts";
+import { startSshd } from "../../support/servers/sshd.ts";
 import { run } from "./run.ts";
 
 /** Calls `body` with the command line of a client that logs in as root. */

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { inside } from "../../container/support/overlay-lab.ts";
-import { spinUntil } from "../../support/spin-until.ts";
+import { spinUntil } from "../../support/time/spin-until.ts";
 import type { Pair } from "./overlay-layouts.ts";
 import type { BenchRow } from "./row.ts";
 import { median, rounded } from "./statistics.ts";

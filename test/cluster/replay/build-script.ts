@@ -5,7 +5,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
-import type { ApiClient } from "../../support/api-client.ts";
+import type { ApiClient } from "../../support/servers/api-client.ts";
 import type { Player } from "./player.ts";
 
 const DOCKERFILE = "FROM busybox\nARG X=1\nCOPY hello /hello\nRUN echo $X > /x && cat /hello\nLABEL a=b\n";

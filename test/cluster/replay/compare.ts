@@ -1,7 +1,7 @@
 // Compares a live response with a recorded one: status, headers, JSON fields and types, and output lines. Extra fields
 // are allowed because clients ignore them.
 
-import { demultiplex } from "../../support/api-client.ts";
+import { demultiplex } from "../../support/servers/api-client.ts";
 import { type Exchange, jsonValues, recordedAnswer } from "./recordings.ts";
 import type { LiveAnswer } from "./wire.ts";
 

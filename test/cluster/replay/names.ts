@@ -1,6 +1,6 @@
 // Maps the IDs, digests and addresses in the recordings to those of the live daemon.
 
-import type { ApiClient } from "../../support/api-client.ts";
+import type { ApiClient } from "../../support/servers/api-client.ts";
 import { type Exchange, callOf, jsonValues } from "./recordings.ts";
 
 interface Thing {

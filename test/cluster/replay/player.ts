@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ApiClient } from "../../support/api-client.ts";
+import type { ApiClient } from "../../support/servers/api-client.ts";
 import { differences } from "./compare.ts";
 import { Names } from "./names.ts";
 import { type Exchange, callOf } from "./recordings.ts";

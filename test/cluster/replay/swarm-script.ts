@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import type { ApiClient } from "../../support/api-client.ts";
+import type { ApiClient } from "../../support/servers/api-client.ts";
 import { bound } from "../support/timeouts.ts";
 import type { TestLab } from "../support/test-lab.ts";
 import { busyboxFiles } from "./machine-script.ts";

@@ -1,6 +1,6 @@
 // The kinds of objects that can be filtered, and four fixtures of each: x-a, x-b, x-ab and x-none, named after their labels.
 
-import type { ApiClient } from "../../support/api-client.ts";
+import type { ApiClient } from "../../support/servers/api-client.ts";
 import { DEMO } from "./network-probes.ts";
 
 type Labels = Readonly<Record<string, string>>;

@@ -2,7 +2,7 @@
 // the client's address.
 
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { ApiClient, demultiplex } from "../../support/api-client.ts";
+import { ApiClient, demultiplex } from "../../support/servers/api-client.ts";
 import { eventually } from "./timeouts.ts";
 import { DEMO } from "./network-probes.ts";
 import type { TestLab } from "./test-lab.ts";

@@ -2,7 +2,7 @@
 // restarts.
 
 import assert from "node:assert/strict";
-import { REDIS_IMAGE, importRedis } from "../../support/redis-image.ts";
+import { REDIS_IMAGE, importRedis } from "../../support/servers/redis-image.ts";
 import { eventually } from "./timeouts.ts";
 import type { StandaloneNode } from "./standalone-node.ts";
 

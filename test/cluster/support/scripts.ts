@@ -1,7 +1,7 @@
 // Runs shell scripts in containers on a lab's first node, through the Docker API.
 
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { ApiClient, demultiplex } from "../../support/api-client.ts";
+import { ApiClient, demultiplex } from "../../support/servers/api-client.ts";
 import type { TestLab } from "./test-lab.ts";
 
 export class Scripts {

@@ -4,7 +4,7 @@ import { demoImage } from "../../../deploy/packaging/demo-image/path.ts";
 import { loadImage } from "../../../deploy/lab/cluster.ts";
 import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { startNodes } from "../../../deploy/lab/up-down.ts";
-import { ApiClient } from "../../support/api-client.ts";
+import { ApiClient } from "../../support/servers/api-client.ts";
 import { bound } from "./timeouts.ts";
 import { type TestLab, openTestLab } from "./test-lab.ts";
 

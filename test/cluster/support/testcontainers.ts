@@ -3,7 +3,7 @@
 
 import { execFileSync } from "node:child_process";
 import { labNodePaths, switchNamespace } from "../../../deploy/lab/lab.ts";
-import { ApiClient } from "../../support/api-client.ts";
+import { ApiClient } from "../../support/servers/api-client.ts";
 import { type StandaloneNode, openStandaloneNode } from "./standalone-node.ts";
 import { type TestLabOptions, openTestLab } from "./test-lab.ts";
 

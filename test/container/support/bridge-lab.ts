@@ -12,8 +12,8 @@ import { DefaultBridge } from "../../../agent/network/bridge/default-bridge.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import type { Strict } from "../../../proto/model/strict.ts";
-import { spinUntil } from "../../support/spin-until.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { spinUntil } from "../../support/time/spin-until.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 import { Peer } from "./network-peer.ts";
 
 const CHECK_MS = 10_000;

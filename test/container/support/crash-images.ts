@@ -2,7 +2,7 @@
 
 import type { Descriptor } from "../../../agent/index.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
-import { FakeOrigin } from "../../support/fake-origin.ts";
+import { FakeOrigin } from "../../support/agent/fake-origin.ts";
 import { dockerArchive } from "./image-recipes.ts";
 
 export function crashImages(): { readonly archive: Buffer; readonly origin: FakeOrigin; readonly root: Descriptor } {

@@ -19,7 +19,7 @@ import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { noNetwork } from "./executor.ts";
-import { openLogs } from "../../support/container-logs.ts";
+import { openLogs } from "../../support/agent/container-logs.ts";
 import type { TestBed } from "./tiny-root.ts";
 
 export const NEVER: AbortSignal = new AbortController().signal;

@@ -10,7 +10,7 @@ import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
-import { openLogs } from "../../support/container-logs.ts";
+import { openLogs } from "../../support/agent/container-logs.ts";
 import type { TestBed } from "./tiny-root.ts";
 
 export const noNetwork: ContainerNetwork = {

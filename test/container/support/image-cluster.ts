@@ -24,8 +24,8 @@ import type { ServiceImage } from "../../../proto/model/image/mounted-images.ts"
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { addNode, addService, memoryStore, webSpec } from "../../support/cluster-state.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { addNode, addService, memoryStore, webSpec } from "../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 import { load, openStore, scratch, signal } from "./image-archives.ts";
 import { dockerArchive, layerOf } from "./image-recipes.ts";
 

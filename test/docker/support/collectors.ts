@@ -6,7 +6,7 @@ import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "no
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { cachePath } from "../../support/setup-cache.ts";
-import { untilPasses } from "../../support/until-passes.ts";
+import { untilPasses } from "../../support/time/until-passes.ts";
 
 const ROOT = cachePath("log-collectors");
 const LIBRARIES = globSync(`${ROOT}/{usr/,}lib/*-linux-gnu{,/systemd}`);

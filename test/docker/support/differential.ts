@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after } from "node:test";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { openTestLab } from "../../cluster/support/test-lab.ts";
-import { ApiClient } from "../../support/api-client.ts";
+import { ApiClient } from "../../support/servers/api-client.ts";
 import { fc } from "../../support/fast-check.ts";
 import { numberInEnv } from "../../support/whole-number.ts";
 import { startDockerd } from "./dockerd.ts";

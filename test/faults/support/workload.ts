@@ -11,7 +11,7 @@ import { createClient } from "../../../proto/rpc/client.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Model, type Operation, checkLinearizable } from "../../support/linearizability.ts";
+import { type Model, type Operation, checkLinearizable } from "../../support/raft/linearizability.ts";
 
 type Control = Client<typeof ControlService>;
 type Input = { readonly kind: "read" } | { readonly kind: "write"; readonly from: string; readonly to: string };

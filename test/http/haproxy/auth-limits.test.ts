@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { USERS, login } from "../../support/htpasswd.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { USERS, login } from "../../support/fixtures/htpasswd.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { authService, guardedRoute } from "../support/auth-fixture.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { RouterFixture } from "../support/router-fixture.ts";

@@ -5,7 +5,7 @@ import { Agent } from "node:http";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HOLD_REQUESTS_MAX } from "../../../agent/router/config/hold.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { RouterFixture } from "../support/router-fixture.ts";
 

@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import { type TestContext, test } from "node:test";
 import { RouteOptions } from "../../../proto/gen/route-specs.ts";
 import { type RouteEntry, RouteResources } from "../../../proto/gen/routes.ts";
-import { type TableContent, endpoint, route } from "../../support/routing-table.ts";
+import { type TableContent, endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { type FakeTask, fakeTask } from "../support/fake-task.ts";
 import { RouterFixture } from "../support/router-fixture.ts";
 

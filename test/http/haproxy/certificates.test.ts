@@ -7,7 +7,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { CertificateEntry } from "../../../proto/gen/routes.ts";
-import { certificateEntry, endpoint, route } from "../../support/routing-table.ts";
+import { certificateEntry, endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { underLoad } from "../support/http-client.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { endpoint, route } from "../../support/routing-table.ts";
-import { untilPasses } from "../../support/until-passes.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
+import { untilPasses } from "../../support/time/until-passes.ts";
 import { type FakeTask, fakeTask } from "../support/fake-task.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
 

@@ -11,7 +11,7 @@ import { buffer, text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { type Random, seededRandom } from "../../../proto/base/random.ts";
 import { RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { oneOf, respell } from "../support/generated-paths.ts";
 import { RouterFixture } from "../support/router-fixture.ts";
 

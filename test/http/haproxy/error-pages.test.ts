@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { Agent } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { certificateEntry, endpoint, route } from "../../support/routing-table.ts";
+import { certificateEntry, endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import type { Answer } from "../support/http-client.ts";
 import { session } from "../support/http2-client.ts";

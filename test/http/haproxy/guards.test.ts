@@ -5,7 +5,7 @@ import { Agent } from "node:http";
 import { test } from "node:test";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { RouteResources } from "../../../proto/gen/routes.ts";
-import { endpoint, route, routeAt } from "../../support/routing-table.ts";
+import { endpoint, route, routeAt } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { oneOf, readingsOf, respell } from "../support/generated-paths.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { CONFIG_FILE } from "../../../agent/router/config/config-file.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { RouteOptions } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { headerList, routeWith, withPage } from "../support/option-fixture.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";

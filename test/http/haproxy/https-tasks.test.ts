@@ -6,7 +6,7 @@ import { createServer } from "node:https";
 import { test } from "node:test";
 import { TLSSocket } from "node:tls";
 import { RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { asTask, echo, echoWebSockets } from "../support/option-fixture.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
 

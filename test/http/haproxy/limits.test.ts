@@ -7,7 +7,7 @@ import type { IncomingHttpStatusHeader } from "node:http2";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { endpoint } from "../../support/routing-table.ts";
+import { endpoint } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { session } from "../support/http2-client.ts";
 import { echo, echoWebSockets, routeWith } from "../support/option-fixture.ts";

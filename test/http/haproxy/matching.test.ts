@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
-import { certificateEntry, endpoint, route, routeAt } from "../../support/routing-table.ts";
+import { certificateEntry, endpoint, route, routeAt } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
 

@@ -7,7 +7,7 @@ import { createServer as createHttp2Server } from "node:http2";
 import { test } from "node:test";
 import { createGunzip } from "node:zlib";
 import { RouteConfig_Protocol, RouteOptions } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { type Answer, underLoad } from "../support/http-client.ts";
 import { session } from "../support/http2-client.ts";

@@ -12,7 +12,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HEALTH_PATH } from "../../../agent/router/config/rules/well-known.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { exchange, session } from "../support/http2-client.ts";
 import { asTask, routeWith } from "../support/option-fixture.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";

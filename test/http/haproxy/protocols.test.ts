@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { WebSocket, WebSocketServer } from "ws";
 import { RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { open } from "../support/http-client.ts";
 import { session } from "../support/http2-client.ts";

@@ -7,7 +7,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { Server, Socket } from "node:net";
 import { test } from "node:test";
 import { RouteConfig_Http, RouteConfig_Protocol } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { exchange, session } from "../support/http2-client.ts";
 import { asTask } from "../support/option-fixture.ts";

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { RouteConfig_Http } from "../../../proto/gen/route-specs.ts";
-import { certificateEntry, endpoint, route } from "../../support/routing-table.ts";
+import { certificateEntry, endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { fakeTask } from "../support/fake-task.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
 

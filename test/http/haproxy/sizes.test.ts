@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type IncomingMessage, createServer, get } from "node:http";
 import { test } from "node:test";
 import { RouteConfig_Http } from "../../../proto/gen/route-specs.ts";
-import { endpoint, route } from "../../support/routing-table.ts";
+import { endpoint, route } from "../../support/fixtures/routing-table.ts";
 import { exchange, session } from "../support/http2-client.ts";
 import { asTask } from "../support/option-fixture.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
 import { RouteOptions, type RouteOptions_ForwardAuth } from "../../../proto/gen/route-specs.ts";
 import { type RouteEntry, RouteResources } from "../../../proto/gen/routes.ts";
-import { route } from "../../support/routing-table.ts";
+import { route } from "../../support/fixtures/routing-table.ts";
 
 export interface AuthService {
   readonly id: string;

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { WebSocket, WebSocketServer } from "ws";
 import { RouteConfig_Http, RouteOptions } from "../../../proto/gen/route-specs.ts";
 import { type RouteEntry, RouteResources } from "../../../proto/gen/routes.ts";
-import { route } from "../../support/routing-table.ts";
+import { route } from "../../support/fixtures/routing-table.ts";
 import type { FakeTask } from "./fake-task.ts";
 import type { RouterFixture } from "./router-fixture.ts";
 

@@ -17,7 +17,7 @@ import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { CertificateEntry, RouterReport } from "../../../proto/gen/routes.ts";
 import { addLatencies } from "../../../proto/model/routes/latency.ts";
-import { type TableContent, certificateEntry, routingTable } from "../../support/routing-table.ts";
+import { type TableContent, certificateEntry, routingTable } from "../../support/fixtures/routing-table.ts";
 import { type Answer, type RequestOptions, send } from "./http-client.ts";
 import { freePort } from "./ports.ts";
 import { haproxyPath } from "./programs.ts";

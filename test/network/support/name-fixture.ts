@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { type ApiClient, demultiplex } from "../../support/api-client.ts";
+import { type ApiClient, demultiplex } from "../../support/servers/api-client.ts";
 
 export interface Daemon {
   readonly api: ApiClient;

@@ -18,9 +18,9 @@ import { VersionResponse } from "../../../proto/gen/local.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { LOCAL } from "../../support/network-control.ts";
-import { runCommand } from "../../support/run-command.ts";
-import { StackCluster } from "../../support/stack-cluster.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
+import { runCommand } from "../../support/cli/run-command.ts";
+import { StackCluster } from "../../support/clusters/stack-cluster.ts";
 
 export interface Requests {
   /** Flags of `service create`. */

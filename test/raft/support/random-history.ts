@@ -1,8 +1,8 @@
 // Generates histories of one register with several clients. Calls overlap, and some never return but may take effect
 // later.
 
-import type { RegisterAnswer, RegisterCall } from "../../support/jepsen-log.ts";
-import type { Operation } from "../../support/linearizability.ts";
+import type { RegisterAnswer, RegisterCall } from "../../support/raft/jepsen-log.ts";
+import type { Operation } from "../../support/raft/linearizability.ts";
 import { SeededRandom } from "./random.ts";
 
 export type RegisterOperation = Operation<RegisterCall, RegisterAnswer>;

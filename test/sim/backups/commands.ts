@@ -6,7 +6,7 @@ import { copyId } from "../../../manager/volumes/copies.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { DESTINATION, LOST_VOLUME, SERVICES, scheduleOf } from "./initial-state.ts";
 import type { BackupWorld } from "./world.ts";

@@ -9,8 +9,8 @@ import { BackupDestination } from "../../../proto/gen/backups.ts";
 import { RecoveredVolume, Recovery, RecoveryBackup } from "../../../proto/gen/recovery.ts";
 import { VolumeCopy } from "../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../support/network-control.ts";
-import { local, specOf } from "../../support/volume-cluster.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
+import { local, specOf } from "../../support/clusters/volume-cluster.ts";
 import { EPOCH_MS } from "../process.ts";
 import type { BackupWorld } from "./world.ts";
 

@@ -8,7 +8,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { VolumeJobStatus, VolumeJobStatus_State as State } from "../../../proto/gen/volume-jobs.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 import { LOST_VOLUME } from "./initial-state.ts";
 import { NodeCopies } from "./node-copies.ts";
 import type { BackupWorld } from "./world.ts";

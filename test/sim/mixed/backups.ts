@@ -4,7 +4,7 @@ import type { ReadTx } from "../../../manager/store/tx.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { RestoreTestRequest } from "../../../proto/gen/restore-tests.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { unfinishedOperation } from "../backups/checks.ts";
 import { BackupCommands } from "../backups/commands.ts";
 import { DESTINATION, SERVICES, createDestination, createRecovering, scheduleOf } from "../backups/initial-state.ts";

@@ -7,7 +7,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { SPARE_LABELS } from "../backups/initial-state.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { pick } from "../updates/specs.ts";

@@ -7,7 +7,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { Operators } from "../operators.ts";
 import type { Feature, World } from "./feature.ts";
 import { REPLICATED } from "./stack.ts";

@@ -6,7 +6,7 @@ import { VolumeMove_Phase as Phase } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
 import { pick } from "../updates/specs.ts";
 import type { Command, Feature, World } from "./feature.ts";

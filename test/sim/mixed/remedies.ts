@@ -14,7 +14,7 @@ import { recoveryOf } from "../../../proto/model/recovery.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { Feature, World } from "./feature.ts";
 import { VOLUMES } from "./stack.ts";
 

@@ -1,7 +1,7 @@
 // The stack that all features of the mixed workload act on.
 
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { local, specOf } from "../../support/volume-cluster.ts";
+import { local, specOf } from "../../support/clusters/volume-cluster.ts";
 
 export const STACK = "app";
 /** Has no volume. */

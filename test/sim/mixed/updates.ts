@@ -6,8 +6,8 @@ import { SteerUpdateRequest_Action as Steer } from "../../../proto/gen/control.t
 import { FileKind } from "../../../proto/gen/files.ts";
 import { type UpdateStatus, UpdateStatus_State as State } from "../../../proto/gen/objects.ts";
 import { hasEnded } from "../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../support/network-control.ts";
-import { passwordFile } from "../../support/password-file.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
+import { passwordFile } from "../../support/fixtures/password-file.ts";
 import { UpdateChecks } from "../updates/checks.ts";
 import { pick } from "../updates/specs.ts";
 import { SECRET } from "./deploys.ts";

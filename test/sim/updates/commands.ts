@@ -13,7 +13,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { Running } from "../machine.ts";
 import { tolerating } from "../users.ts";
 import type { UpdateChecks } from "./checks.ts";

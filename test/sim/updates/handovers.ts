@@ -8,7 +8,7 @@ import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { hasEnded } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { WORKERS } from "../initial-objects.ts";
 import type { Running } from "../machine.ts";
 import type { Situation } from "./situations.ts";

@@ -6,7 +6,7 @@ import { NodeSpec_Availability, UpdateConfig_Order } from "../../../proto/gen/sp
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { isRollback, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import {
   type Change,
   type Snapshot,

@@ -6,7 +6,7 @@ import type { ServiceDeps } from "../../../manager/control/services/services.ts"
 import { FileKind } from "../../../proto/gen/files.ts";
 import { FileSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedTaskSpec } from "../../../proto/model/objects.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { Release } from "./specs.ts";
 
 const KINDS = { secret: FileKind.SECRET, config: FileKind.CONFIG } as const;

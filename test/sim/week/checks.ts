@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { defined } from "../../../proto/base/assert.ts";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import type { FastCluster } from "./cluster.ts";
 import { Fingerprint } from "./fingerprint.ts";
 import { DAY_MS, type Moment, type WeekRecord, must } from "./week.ts";

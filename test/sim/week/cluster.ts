@@ -18,10 +18,10 @@ import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withStatus } from "../../../proto/model/task/times.ts";
-import { addCluster } from "../../support/cluster-state.ts";
-import { openTestHistory } from "../../support/history.ts";
-import { LOCAL } from "../../support/network-control.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/run-command.ts";
+import { addCluster } from "../../support/manager/cluster-state.ts";
+import { openTestHistory } from "../../support/manager/history.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
 
 const STEP_MS = 1_000;
 /** The same interval as a manager's history writer. */

@@ -12,8 +12,8 @@ import { RedisSetting } from "../../../proto/gen/redis.ts";
 import { checkWeek } from "./checks.ts";
 import { FastCluster } from "./cluster.ts";
 import { MINUTE_MS, liveWeek, must, populate } from "./week.ts";
-import { addNode } from "../../support/cluster-state.ts";
-import { segmentPaths } from "../../support/recorded-store.ts";
+import { addNode } from "../../support/manager/cluster-state.ts";
+import { segmentPaths } from "../../support/manager/recorded-store.ts";
 import { SimDisk } from "../../support/sim-disk.ts";
 
 const CREATE = "service create -d --no-resolve-image --name";

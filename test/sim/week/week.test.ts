@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LOCAL } from "../../support/network-control.ts";
+import { LOCAL } from "../../support/clusters/network-control.ts";
 import { checkWeek } from "./checks.ts";
 import { withBusyWeek } from "./on-disk.ts";
 import { DAY_MS } from "./week.ts";

@@ -7,7 +7,7 @@ import { defined } from "../../../proto/base/assert.ts";
 import { NodeDescription, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { addNode } from "../../support/cluster-state.ts";
+import { addNode } from "../../support/manager/cluster-state.ts";
 import type { FastCluster } from "./cluster.ts";
 import { Fingerprint } from "./fingerprint.ts";
 

@@ -6,7 +6,7 @@ import { ClusterCredentials } from "../../../agent/cluster-credentials.ts";
 import { RegistryCredential } from "../../../proto/gen/objects.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { type NormalizedRegistryCredential, normalizeRegistryCredential } from "../../../proto/model/objects.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 

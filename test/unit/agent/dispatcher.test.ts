@@ -19,10 +19,10 @@ import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { addNode, addTask, memoryStore } from "../../support/cluster-state.ts";
-import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { taskId } from "../../support/tasks.ts";
+import { addNode, addTask, memoryStore } from "../../support/manager/cluster-state.ts";
+import { FakeExecutor, FakeMachine } from "../../support/agent/fake-executor.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
+import { taskId } from "../../support/fixtures/tasks.ts";
 
 interface Cluster {
   readonly agent: Agent;

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { Journal } from "../../../agent/journal.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { makeTask, taskId } from "../../support/tasks.ts";
+import { makeTask, taskId } from "../../support/fixtures/tasks.ts";
 
 async function withDir(body: (dir: string) => Promise<void>): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-journal-"));

@@ -7,7 +7,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { TaskStatusUpdate } from "../../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { ManualClock, settled } from "../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../support/time/manual-clock.ts";
 
 const running = TaskStatus.create({ state: TaskState.RUNNING });
 const failed = TaskStatus.create({ state: TaskState.FAILED });

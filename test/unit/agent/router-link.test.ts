@@ -7,8 +7,8 @@ import { RouterLink } from "../../../agent/router-link.ts";
 import type { RoutingTable, SendReport } from "../../../agent/router/types.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RouterReport } from "../../../proto/gen/routes.ts";
-import { ManualClock, settled } from "../../support/manual-clock.ts";
-import { RoutingCluster } from "../../support/routing-cluster.ts";
+import { ManualClock, settled } from "../../support/time/manual-clock.ts";
+import { RoutingCluster } from "../../support/clusters/routing-cluster.ts";
 
 const done = (): Promise<void> => Promise.resolve();
 

@@ -6,7 +6,7 @@ import { type NetworkFollower, type NetworkLink, followNetworks } from "../../..
 import { aborted } from "../../../proto/base/abort.ts";
 import { SessionMessage } from "../../../proto/gen/dispatcher.ts";
 import { type AcknowledgeTableRequest, NetworkTableMessage } from "../../../proto/gen/networks.ts";
-import { settled } from "../../support/manual-clock.ts";
+import { settled } from "../../support/time/manual-clock.ts";
 
 for (const way of ["stream", "call"])
   test(`acknowledges only applied tables by ${way}, and ends the session if that fails`, async (t) => {

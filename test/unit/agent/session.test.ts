@@ -12,11 +12,11 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import { Node, NodeDescription } from "../../../proto/gen/objects.ts";
 import type { StreamOpen } from "../../../proto/gen/streams.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { spinUntil } from "../../support/spin-until.ts";
-import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
-import { FakeManager } from "../../support/fake-manager.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../support/tasks.ts";
+import { spinUntil } from "../../support/time/spin-until.ts";
+import { FakeExecutor, FakeMachine } from "../../support/agent/fake-executor.ts";
+import { FakeManager } from "../../support/agent/fake-manager.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../support/fixtures/tasks.ts";
 
 interface World {
   readonly agent: Agent;

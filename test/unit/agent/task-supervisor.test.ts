@@ -14,11 +14,11 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
-import { spinUntil } from "../../support/spin-until.ts";
-import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../support/tasks.ts";
-import { local } from "../../support/volume-cluster.ts";
+import { spinUntil } from "../../support/time/spin-until.ts";
+import { FakeExecutor, FakeMachine } from "../../support/agent/fake-executor.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../support/fixtures/tasks.ts";
+import { local } from "../../support/clusters/volume-cluster.ts";
 
 interface Node {
   readonly machine: FakeMachine;

@@ -9,9 +9,9 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../proto/model/task/pulling.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
-import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
-import { ManualClock, settled } from "../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../support/tasks.ts";
+import { FakeExecutor, FakeMachine } from "../../support/agent/fake-executor.ts";
+import { ManualClock, settled } from "../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../support/fixtures/tasks.ts";
 
 const id = taskId("t1");
 

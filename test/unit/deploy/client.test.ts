@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ListNetworksResponse } from "../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../proto/gen/local.ts";
-import { type CommandSetup, runCommand } from "../../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
 
 function local(isManager: boolean): NonNullable<CommandSetup["local"]> {
   const description = { hostname: "m1" };

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
-import { cliReference } from "../../support/cli-reference.ts";
+import { cliReference } from "../../support/docs/cli-reference.ts";
 import { ROOT } from "../../support/source-tree.ts";
 
 const DIRECTORY = join(ROOT, "docs/reference/cli");

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { test } from "node:test";
-import { loadProgram, usageErrorOf } from "../../support/cli-program.ts";
-import { anchorsOf, codeWordsOf, commandsOf, linksOf, readPages } from "../../support/documents.ts";
+import { loadProgram, usageErrorOf } from "../../support/cli/cli-program.ts";
+import { anchorsOf, codeWordsOf, commandsOf, linksOf, readPages } from "../../support/docs/documents.ts";
 import { ROOT, projectFiles } from "../../support/source-tree.ts";
 
 const pages = readPages();

@@ -10,8 +10,8 @@ import { NodeDescription, NodeStatus_State, type Task, TaskStatus } from "../../
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { webSpec } from "../../support/cluster-state.ts";
-import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";
+import { webSpec } from "../../support/manager/cluster-state.ts";
+import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager/manager-group.ts";
 import { SimDisk } from "../../support/sim-disk.ts";
 
 async function collect<T>(source: AsyncIterable<T>): Promise<T[]> {

@@ -12,9 +12,9 @@ import { NodeDescription, NodeStatus_State, TaskStatus } from "../../../proto/ge
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { webSpec } from "../../support/cluster-state.ts";
-import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
-import { assignedId } from "../../support/assignments.ts";
+import { webSpec } from "../../support/manager/cluster-state.ts";
+import { LOCAL, ManagerGroup, never } from "../../support/manager/manager-group.ts";
+import { assignedId } from "../../support/clusters/assignments.ts";
 
 test("init creates a cluster with one manager and a manager certificate", async () => {
   const group = new ManagerGroup({ seed: 1 });

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { sdNotify } from "../../../native/notify.ts";
-import { NotifySocket } from "../../support/notify-socket.ts";
+import { NotifySocket } from "../../support/servers/notify-socket.ts";
 
 /** More than any kernel queues for a stalled reader. */
 const MESSAGES_MAX = 100_000;

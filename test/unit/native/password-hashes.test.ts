@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { matchesHash } from "../../../native/passwords/hashes.ts";
-import { PASSWORD, USERS } from "../../support/htpasswd.ts";
+import { PASSWORD, USERS } from "../../support/fixtures/htpasswd.ts";
 
 function assertOnly(password: string, hash = ""): void {
   const results = [password, `x${password}`, `${password}\0`].map((text) => matchesHash(Buffer.from(text), hash));

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { SocketHolder, copySocket, hasSocket } from "../../../native/index.ts";
 import { bindSockets } from "../../../native/network/sockets.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { openSocket } from "../../support/open-socket.ts";
+import { openSocket } from "../../support/agent/open-socket.ts";
 
 function hold(logPath: string, onLost: () => void) {
   const fds = { udpFd: openSocket("udp"), tcpFd: openSocket("tcp") };

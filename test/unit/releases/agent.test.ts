@@ -10,7 +10,7 @@ import { Journal } from "../../../agent/journal.ts";
 import { ReservationFile } from "../../../agent/network/bridge/reservations.ts";
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import { TableFile } from "../../../agent/network/table/table-file.ts";
-import { readAddresses } from "../../../deploy/daemon/config.ts";
+import { readAddresses } from "../../../deploy/daemon/addresses/config.ts";
 import { readExitFile } from "../../../native/container/exit-file.ts";
 import { readLogs } from "../../../native/index.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
@@ -20,7 +20,7 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const never = new AbortController().signal;
 const clock = new ManualClock();

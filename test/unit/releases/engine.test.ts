@@ -10,12 +10,12 @@ import { EventFiles } from "../../../agent/engine/event-files.ts";
 import { hasRestartPolicy, readRecords } from "../../../agent/engine/standalone/records.ts";
 import { ImageStore } from "../../../agent/index.ts";
 import { Records } from "../../../agent/network/local/records.ts";
-import { claimStateLevel } from "../../../deploy/daemon/state-level.ts";
+import { claimStateLevel } from "../../../deploy/daemon/host/state-level.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const never = new AbortController().signal;
 const deps = { clock: new ManualClock(), random: seededRandom(1), logger };

@@ -16,7 +16,7 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { PASSPHRASE, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
-import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";
+import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager/manager-group.ts";
 import type { SimDisk } from "../../support/sim-disk.ts";
 
 async function checkContents(group: ManagerGroup, level: number): Promise<void> {

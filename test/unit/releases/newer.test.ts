@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { ImageIndex } from "../../../agent/image/store/image-index.ts";
 import { Journal } from "../../../agent/journal.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
-import { taskId } from "../../support/tasks.ts";
+import { taskId } from "../../support/fixtures/tasks.ts";
 
 test("a journal and image store of a later version are neither read nor removed", async (t) => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-newer-"));

@@ -9,7 +9,7 @@ import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
-import { ManualClock } from "../../support/manual-clock.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const never = new AbortController().signal;
 const deps = { clock: new ManualClock(), random: seededRandom(1), logger };

@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
 import { DEMO } from "../../cluster/support/network-probes.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { MockPlugin } from "../../support/mock-plugin.ts";
+import { MockPlugin } from "../../support/servers/mock-plugin.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "volmov", release: "0.2.0", managers: 1, workers: 2 });

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { DEMO } from "../../cluster/support/network-probes.ts";
 import { statusOf, untilServed, untilStatus } from "../../http/support/route-probes.ts";
-import { passwordFile } from "../../support/password-file.ts";
+import { passwordFile } from "../../support/fixtures/password-file.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "ropt", release: "0.3.0", managers: 1, workers: 1 });

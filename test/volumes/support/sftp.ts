@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { freePort } from "../../http/support/ports.ts";
-import { startSshd } from "../../support/sshd.ts";
+import { startSshd } from "../../support/servers/sshd.ts";
 
 export interface SftpServer {
   /** "sftp://root@127.0.0.1:41234" */

@@ -8,7 +8,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { Stat } from "../../../../proto/gen/buildkit.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/image/build-job.ts";
 import type { Context } from "../../context.ts";
-import { readBounded, readInput } from "../../small-files.ts";
+import { readBounded, readInput } from "../../../client/small-files.ts";
 import { type DirectoryLister, directoryLister } from "./walk.ts";
 
 export interface Sources {

@@ -5,9 +5,9 @@ import type { Readable } from "node:stream";
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText, invalid, unlessInvalid } from "../../../../proto/base/errors.ts";
-import { SSH_FAILED, sshArguments } from "../../client/ssh-arguments.ts";
+import { SSH_FAILED, sshArguments } from "../../../client/transport/ssh-arguments.ts";
 import type { Context } from "../../context.ts";
-import { type SshEndpoint, parseEndpoint } from "../../contexts/endpoint.ts";
+import { type SshEndpoint, parseEndpoint } from "../../../client/contexts/endpoint.ts";
 
 export interface ScriptOptions {
   /** The script's positional parameters. Variable text goes here, never into the script. */

@@ -10,7 +10,7 @@ import { denied } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import { intercept, rpcName } from "../../../../proto/rpc/intercept.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
-import { withImageEvents } from "../../image-events.ts";
+import { withImageEvents } from "../../images/image-events.ts";
 import type { GateDeps } from "../deps.ts";
 
 type Deps = Pick<GateDeps, "components" | "local" | "manager">;

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import type { Logger } from "../../../../proto/base/log.ts";
 import { Listener } from "../../../../proto/rpc/listener.ts";
-import { claimSocket } from "../../claim.ts";
+import { claimSocket } from "../../host/claim.ts";
 import type { ActivatedSocket } from "./socket-activation.ts";
 import { type ApiOptions, checkLoopback } from "./options.ts";
 import { openTls } from "./tls.ts";

@@ -3,7 +3,7 @@
 import { Readable, Writable } from "node:stream";
 import { Command } from "commander";
 import { invalid } from "../../../../proto/base/errors.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import { readCommandLine } from "../../../cli/command-line.ts";
 import type { Context, PageContext } from "../../../cli/context.ts";
 import { addNode } from "../../../cli/node/node.ts";

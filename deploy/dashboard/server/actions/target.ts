@@ -8,7 +8,7 @@ import { nodeName } from "../../../../proto/model/node-name.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import type { Action } from "../../api/actions.ts";
 import type { Caller } from "./cli.ts";
 

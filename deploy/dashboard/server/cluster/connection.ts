@@ -3,7 +3,7 @@
 
 import { type ChildAbort, childSignal } from "../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import type { Access } from "../access.ts";
 
 export class SharedConnection {

@@ -5,7 +5,7 @@ import { Backoff } from "../../../../proto/base/backoff.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import type { ClusterStatus } from "../../api/status.ts";
 import type { Access } from "../access.ts";
 import { Changes } from "./changes.ts";

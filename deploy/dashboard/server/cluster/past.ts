@@ -5,7 +5,7 @@ import type { Clock } from "../../../../proto/base/clock.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import { controlAt } from "../../../cli/history/context-at.ts";
 import { Replica, type Snapshot } from "./snapshot.ts";
 

@@ -3,7 +3,7 @@
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
-import type { DaemonClient } from "../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 import type { ViewContext } from "../handlers.ts";
 import { scoped } from "./connection.ts";
 import { type Identity, identify } from "./identity.ts";

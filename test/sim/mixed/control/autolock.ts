@@ -10,7 +10,7 @@ import { isEnvelope } from "../../../../proto/base/envelope.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { DiskLock } from "../../../../proto/model/autolock/disk-lock.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import type { ManagerHooks } from "../../machine.ts";
 import type { Command, Feature, World } from "../feature.ts";
 import type { Identity } from "./identity.ts";

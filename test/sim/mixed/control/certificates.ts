@@ -5,7 +5,7 @@ import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { AcmeConfig } from "../../../../proto/gen/route-specs.ts";
 import type { NormalizedCertificate } from "../../../../proto/model/routes/certificates.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import type { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
 import type { Command, Feature, World } from "../feature.ts";
 import { AcmeServer } from "./acme-server.ts";

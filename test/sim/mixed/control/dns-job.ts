@@ -3,8 +3,8 @@
 import { createService } from "../../../../manager/control/services/services.ts";
 import { ReplicatedJob } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 import type { FakeDns } from "../../../unit/manager/certificates/fake-dns.ts";
 import type { Feature, World } from "../feature.ts";
 

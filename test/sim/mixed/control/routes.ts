@@ -5,7 +5,7 @@ import { RouteConfig } from "../../../../proto/gen/route-specs.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { versionId } from "../../../../proto/model/secrets/files.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { pick } from "../../updates/specs.ts";
 import { SECRET } from "../deploys.ts";
 import type { Command, Feature, World } from "../feature.ts";

@@ -12,7 +12,7 @@ import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts"
 import { isAwaited, recoveryOf } from "../../../../proto/model/recovery.ts";
 import { keptTasks, restoreHoldOf, unreportedNodes } from "../../../../proto/model/restore.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { WORKERS } from "../../initial-objects.ts";
 import type { Running } from "../../machine.ts";
 import type { Feature, World } from "../feature.ts";

@@ -22,10 +22,10 @@ import { ContainerStatus_Health as Health, NodeDescription } from "../../../../p
 import type { HealthConfig } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { FakeTaskHost } from "../../../support/fake-runtime.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../../support/tasks.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { FakeTaskHost } from "../../../support/agent/fake-runtime.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 
 const STARTING: HealthState = { health: Health.STARTING, failures: 0 };
 const NS = 1_000_000;

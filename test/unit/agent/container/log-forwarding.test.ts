@@ -16,7 +16,7 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
-import { untilPasses } from "../../../support/until-passes.ts";
+import { untilPasses } from "../../../support/time/until-passes.ts";
 
 const LINES = 400;
 const DEPS = { clock: systemClock, random: seededRandom(1), logger: silentLogger, onDropped: () => undefined };

@@ -9,9 +9,9 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { ContainerStatus } from "../../../../proto/gen/objects.ts";
 import { Resources } from "../../../../proto/gen/specs.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeExecutor, FakeMachine } from "../../../support/fake-executor.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../../support/tasks.ts";
+import { FakeExecutor, FakeMachine } from "../../../support/agent/fake-executor.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 
 const live = new AbortController().signal;
 const states = Object.values(TaskState);

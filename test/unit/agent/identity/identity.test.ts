@@ -21,8 +21,8 @@ import { readPublicIdentity, removeIdentity } from "../../../../agent/identity/f
 import { type Dial, type JoinOptions, joinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { type Issuer, NodeIdentity, renewalAt } from "../../../../agent/identity/identity.ts";
 import { Authority } from "../../../../manager/ca/authority.ts";
-import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/cluster-ca.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 const HOUR_MS = 3_600_000;

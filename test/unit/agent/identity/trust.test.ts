@@ -27,7 +27,7 @@ import { RpcServer } from "../../../../proto/rpc/server.ts";
 import { TlsCallers } from "../../../../proto/rpc/tls-caller.ts";
 import { type TlsIdentity, clientCredentials, serverCredentials } from "../../../../proto/rpc/tls.ts";
 import { eventually } from "../../../cluster/support/timeouts.ts";
-import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/cluster-ca.ts";
+import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/manager/cluster-ca.ts";
 
 const { signal } = new AbortController();
 const sources = { clock: systemClock, random: seededRandom(5), logger: silentLogger };

@@ -8,9 +8,9 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { ContentStore } from "../../../../agent/image/store/content-store.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { FakeOrigin } from "../../../support/fake-origin.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { FakeOrigin } from "../../../support/agent/fake-origin.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("removing an image does not wait for a layer of it that another pull is fetching", async (t) => {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-content-"));

@@ -9,8 +9,8 @@ import { fetchBlob } from "../../../../agent/image/transfer/fetch-blob.ts";
 import { IncomingBlob } from "../../../../agent/image/store/incoming-blob.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { FakeOrigin } from "../../../support/fake-origin.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { FakeOrigin } from "../../../support/agent/fake-origin.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const signal = new AbortController().signal;
 const content = Buffer.from(Array.from({ length: 100_000 }, (_, index) => (index * 7919) % 251));

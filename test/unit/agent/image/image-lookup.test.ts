@@ -11,8 +11,8 @@ import type { TagOnNode } from "../../../../proto/gen/blobs.ts";
 import type { PinnedImage } from "../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
-import { SILENT, registryOf, storeOf } from "../../../support/fake-images.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { SILENT, registryOf, storeOf } from "../../../support/agent/fake-images.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 const WEB = { reference: "web:1", login: undefined };

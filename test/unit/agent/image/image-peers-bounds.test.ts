@@ -13,8 +13,8 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { BlobChunk, type ImageSource, type ReadBlobRequest, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { MemoryContent, digestOf, testImage } from "../../../support/image-nodes.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { MemoryContent, digestOf, testImage } from "../../../support/agent/image-nodes.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const never = new AbortController().signal;
 const IMAGE = testImage("app", [300, 200]);

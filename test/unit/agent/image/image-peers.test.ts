@@ -10,8 +10,8 @@ import { BlobsService } from "../../../../proto/gen/blobs.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
 import { tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { type TlsIdentity, peerCredentials } from "../../../../proto/rpc/tls.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { CountingRegistry, type ImageCluster, imageCluster, testImage } from "../../../support/image-nodes.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { CountingRegistry, type ImageCluster, imageCluster, testImage } from "../../../support/agent/image-nodes.ts";
 
 const IMAGE = testImage("app", [3_000_000, 700_000, 10]);
 const bound = (): AbortSignal => AbortSignal.timeout(30_000);

@@ -8,7 +8,7 @@ import type { FoundImage } from "../../../../agent/image/store/api.ts";
 import { Transfers } from "../../../../agent/image/transfer/transfers.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { type ImageProgress } from "../../../../proto/gen/local.ts";
-import { SILENT, registryOf, storeOf } from "../../../support/fake-images.ts";
+import { SILENT, registryOf, storeOf } from "../../../support/agent/fake-images.ts";
 
 const { signal } = new AbortController();
 function transfers(registries: Registries, held?: FoundImage): Transfers {

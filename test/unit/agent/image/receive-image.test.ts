@@ -7,8 +7,8 @@ import { type ReceiveOptions, receiveImage } from "../../../../agent/image/peers
 import type { FoundImage } from "../../../../agent/image/store/api.ts";
 import { ImageProgress } from "../../../../proto/gen/local.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
-import { CountingRegistry, testImage } from "../../../support/image-nodes.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { CountingRegistry, testImage } from "../../../support/agent/image-nodes.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const IMAGE = testImage("app", [300, 200]);
 

@@ -11,9 +11,9 @@ import { proxyFor } from "../../../../agent/image/registry/proxy.ts";
 import { checkInsecure, checkMirror } from "../../../../agent/image/registry/settings.ts";
 import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
-import { startSocksProxy } from "../../../support/socks-proxy.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { startSocksProxy } from "../../../support/servers/socks-proxy.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { type TestCertificates, makeCertificates } from "../../../support/registry/certificates.ts";
 import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
 import {

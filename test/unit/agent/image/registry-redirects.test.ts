@@ -10,7 +10,7 @@ import { loginOf, testClient } from "../../../support/registry/client.ts";
 import type { MockAccess } from "../../../support/registry/mock-auth.ts";
 import { type MockRegistry, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
 import { sampleImage } from "../../../support/registry/sample-image.ts";
-import { startSocksProxy } from "../../../support/socks-proxy.ts";
+import { startSocksProxy } from "../../../support/servers/socks-proxy.ts";
 
 const signal = new AbortController().signal;
 const image = sampleImage();

@@ -15,7 +15,7 @@ import { makeCertificates } from "../../../support/registry/certificates.ts";
 import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
 import { type MockOptions, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
 import { sampleImage } from "../../../support/registry/sample-image.ts";
-import { startSocksProxy } from "../../../support/socks-proxy.ts";
+import { startSocksProxy } from "../../../support/servers/socks-proxy.ts";
 
 const signal = new AbortController().signal;
 const image = sampleImage();

@@ -11,7 +11,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { ipBytes } from "../../../../proto/base/ip.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NetworkEntry, NodeEntry } from "../../../../proto/gen/networks.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 /** Records the last request instead of sending it. */
 class OldKernel extends NetworkWorker {

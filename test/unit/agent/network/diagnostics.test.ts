@@ -11,7 +11,7 @@ import { NetworkWorker } from "../../../../native/index.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NetworkTableChange_Action, NetworkTableMessage } from "../../../../proto/gen/networks.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 const LOOPBACK = "127.0.0.1";

@@ -14,11 +14,11 @@ import { namesOf } from "../../../../agent/network/dns/records.ts";
 import { findName } from "../../../../agent/network/dns/network-names.ts";
 import { AnswerRotation } from "../../../../agent/network/dns/rotation.ts";
 import type { NetworkTable } from "../../../../agent/network/component.ts";
-import { openSocket } from "../../../support/open-socket.ts";
+import { openSocket } from "../../../support/agent/open-socket.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../../proto/gen/specs.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 function endpoint(taskId: string, change: Partial<EndpointEntry> = {}): EndpointEntry {
   const name = `web.${taskId.slice(1)}.${taskId}`;

@@ -11,7 +11,7 @@ import { encodeMessage } from "../../../../native/network/netlink-bytes.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NetworkTableChange_Action, NetworkTableMessage } from "../../../../proto/gen/networks.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 const APP = [{ networkId: "app", addresses: ["10.58.0.2/20"], aliases: [] }];

@@ -7,7 +7,7 @@ import { fc } from "../../../support/fast-check.ts";
 import { bytesMin, decodeProbe, encodeProbe, sizesBetween } from "../../../../agent/network/path/probe-packet.ts";
 import { type ProbeSender, largestPacketSize, probePath } from "../../../../agent/network/path/probe-path.ts";
 import { ProbeTarget } from "../../../../proto/gen/streams.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const TOKEN = Uint8Array.from({ length: 16 }, (_, at) => at);
 const OTHER = Uint8Array.from({ length: 16 }, () => 9);

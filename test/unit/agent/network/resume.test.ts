@@ -7,7 +7,7 @@ import { ClusterNetworks } from "../../../../agent/network/cluster-networks.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../../proto/gen/networks.ts";
 import { HOST_DRIVER } from "../../../../proto/model/network/driver.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("a container is adopted after an hour without a manager, unless it has exited", async () => {
   const { signal } = new AbortController();

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { TABLES } from "../../../../agent/network/bridge/rules.ts";
 import { watchRules } from "../../../../agent/network/rules-watch.ts";
 import { type NetworkWorker, nftables } from "../../../../native/index.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 /** The kernel's message for the table: its family, then its name as attribute 1. */
 const BRIDGE_TABLE = {

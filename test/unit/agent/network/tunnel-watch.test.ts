@@ -11,10 +11,10 @@ import { ProbeSocket } from "../../../../agent/network/path/probe-socket.ts";
 import { TunnelWatch } from "../../../../agent/network/path/tunnel-watch.ts";
 import { NetworkWorker } from "../../../../native/index.ts";
 import { bindProbe } from "../../../../native/network/sockets.ts";
-import { openSocket } from "../../../support/open-socket.ts";
+import { openSocket } from "../../../support/agent/open-socket.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { NodeEntry } from "../../../../proto/gen/networks.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const PORT = 4_790;
 const REACHED = { reachedNodeIds: ["n2"], missedNodeIds: [] };

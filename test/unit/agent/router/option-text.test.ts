@@ -11,7 +11,7 @@ import { takeChanges } from "../../../../agent/router/runtime/changes.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { RouteOptions } from "../../../../proto/gen/route-specs.ts";
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
-import { route, routingTable } from "../../../support/routing-table.ts";
+import { route, routingTable } from "../../../support/fixtures/routing-table.ts";
 
 const SPECIAL = [...Array.from("\n\r\0\t ;,:#\\'\"$%{}()<@!*?"), "\u2028", "é", " <<\n", "%[src]", "\r\nx: y"];
 

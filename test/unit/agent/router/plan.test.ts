@@ -12,7 +12,13 @@ import { takeChanges } from "../../../../agent/router/runtime/changes.ts";
 import { covers, networkOf, toBytes } from "../../../../proto/base/ip.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { RouterConfig } from "../../../../proto/gen/route-specs.ts";
-import { type TableContent, certificateEntry, endpoint, route, routingTable } from "../../../support/routing-table.ts";
+import {
+  type TableContent,
+  certificateEntry,
+  endpoint,
+  route,
+  routingTable,
+} from "../../../support/fixtures/routing-table.ts";
 
 const HOST = { addresses: ["127.0.0.1"], confinement: [] };
 const SPECIAL = [...Array.from("\n\r\0\t ;,:#\\'\"$%{}()<@!*"), "\u2028", "é", " <<\n"];

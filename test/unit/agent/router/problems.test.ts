@@ -5,7 +5,13 @@ import { test } from "node:test";
 import { planRouting } from "../../../../agent/router/config/plan.ts";
 import { errorsOf } from "../../../../agent/router/problems.ts";
 import { RouteConfig_Tls } from "../../../../proto/gen/route-specs.ts";
-import { type TableContent, certificateEntry, endpoint, route, routingTable } from "../../../support/routing-table.ts";
+import {
+  type TableContent,
+  certificateEntry,
+  endpoint,
+  route,
+  routingTable,
+} from "../../../support/fixtures/routing-table.ts";
 
 function errors(content: TableContent): ReturnType<typeof errorsOf> {
   const table = routingTable(content);

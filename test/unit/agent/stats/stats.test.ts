@@ -9,9 +9,9 @@ import { RETENTION_MS, MinuteFile } from "../../../../agent/stats/history/minute
 import { statsBetween } from "../../../../agent/stats/history/rates.ts";
 import { type Figures, Usage } from "../../../../proto/gen/figures.ts";
 import { MINUTE_MS, OTHER_SERVICES, totalUsage } from "../../../../proto/model/monitoring/stats.ts";
-import { MeasuredNode, START_MS, containerSample, nodeSample } from "../../../support/measured-node.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { MeasuredNode, START_MS, containerSample, nodeSample } from "../../../support/agent/measured-node.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 const { signal } = new AbortController();
 const at = (minute: number): number => START_MS + minute * MINUTE_MS;

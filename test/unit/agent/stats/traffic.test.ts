@@ -20,9 +20,9 @@ import {
   busiestServices,
 } from "../../../../proto/model/monitoring/stats.ts";
 import { trafficSummary } from "../../../../proto/model/monitoring/traffic.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { START_MS, nodeSample } from "../../../support/measured-node.ts";
-import { valuesOf } from "../../../support/metrics.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { START_MS, nodeSample } from "../../../support/agent/measured-node.ts";
+import { valuesOf } from "../../../support/docs/metrics.ts";
 
 const NAMES = new Map(Object.entries({ s1: "web", s2: "idle" }));
 const FAST = TrafficSample.create({ serviceId: "s1", taskId: "a", requests: 90, open: 2, latencyCounts: [90] });

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { CapsuleStore } from "../../../../agent/task/capsule-store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { Capsule, CapsulesOpen } from "../../../../proto/gen/streams.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 function folder(t: TestContext): {
   readonly capsules: CapsuleStore;

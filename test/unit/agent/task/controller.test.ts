@@ -13,9 +13,9 @@ import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
-import { FakeTaskHost, type FakeCall } from "../../../support/fake-runtime.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../../support/tasks.ts";
+import { FakeTaskHost, type FakeCall } from "../../../support/agent/fake-runtime.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 
 const live = new AbortController().signal;
 const id = containerIdOf(taskId("t1"));

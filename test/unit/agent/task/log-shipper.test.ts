@@ -19,9 +19,9 @@ import { LogShipper } from "../../../../agent/index.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { recordText } from "../../../../proto/model/redis/helpers.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { fastClock } from "../../../support/fast-clock.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { fastClock } from "../../../support/time/fast-clock.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 function numbers(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, index) => from + index);

@@ -12,9 +12,9 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { type ClosedPorts, RouteTarget } from "../../../../proto/gen/route-specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeTaskHost } from "../../../support/fake-runtime.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { makeTask, taskId } from "../../../support/tasks.ts";
+import { FakeTaskHost } from "../../../support/agent/fake-runtime.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 
 const live = new AbortController().signal;
 const routeTargets = { targets: [80, 81, 80].map((port) => RouteTarget.create({ port })) };

@@ -11,8 +11,8 @@ import { FileVersion, Task } from "../../../../proto/gen/objects.ts";
 import { FileReference, Platform } from "../../../../proto/gen/specs.ts";
 import { checkFileTemplate } from "../../../../proto/model/secrets/file-template.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const SECRET = FileVersion.create({ id: "s.1", data: Buffer.from("hush{{.}}") });
 const { task: spec } = webSpec({

@@ -16,9 +16,9 @@ import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MockPlugin } from "../../../support/mock-plugin.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { MockPlugin } from "../../../support/servers/mock-plugin.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
 
 const { signal } = new AbortController();
 const CALL = { signal, caller: { kind: "local" } } as const;

@@ -20,10 +20,10 @@ import { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import { type ReportVolumesRequest, VolumeDisk } from "../../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { fromWire } from "../../../../proto/rpc/status.ts";
-import { addService } from "../../../support/cluster-state.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/volume-state.ts";
+import { addService } from "../../../support/manager/cluster-state.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
 
 const { signal } = new AbortController();
 const CALL = { signal, caller: { kind: "local" } } as const;

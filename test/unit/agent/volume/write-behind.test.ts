@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WriteBehind } from "../../../../agent/volume/rsync/write-behind.ts";
-import { settled } from "../../../support/manual-clock.ts";
+import { settled } from "../../../support/time/manual-clock.ts";
 
 const GIB = 1024 ** 3;
 

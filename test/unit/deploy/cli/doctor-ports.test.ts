@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { portHolders } from "../../../../deploy/cli/doctor/port-holders.ts";
 import { type PortsHost, checkPorts, storedClusterPort } from "../../../../deploy/cli/doctor/ports.ts";
-import { writeAddresses } from "../../../../deploy/daemon/config.ts";
+import { writeAddresses } from "../../../../deploy/daemon/addresses/config.ts";
 
 /** Returns the warnings on a host where these processes hold 2377/tcp, 7946/tcp and 4789/udp. */
 function warnings(names: readonly (string | undefined)[], host: Partial<PortsHost> = {}): string {

@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { checkVolumeEngines } from "../../../../deploy/cli/doctor/volumes.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 test("the state directory check keeps the name that scripts select on", { timeout: 30_000 }, async () => {
   const { out } = await runCommand(["doctor", "--state-dir", tmpdir(), "--format", "json"]);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Task } from "../../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 test("all input precedes its end, however slowly it is read", { timeout: 10_000 }, async () => {
   async function* count(frames: AsyncIterable<StreamFrame>): AsyncGenerator<StreamFrame> {

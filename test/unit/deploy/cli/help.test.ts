@@ -7,8 +7,8 @@ import { EXAMPLES } from "../../../../deploy/cli/examples.ts";
 import { helpText } from "../../../../deploy/cli/help.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "../../../../deploy/cli/program.ts";
 import { pathOf } from "../../../../deploy/cli/usage.ts";
-import { loadProgram, usageErrorOf } from "../../../support/cli-program.ts";
-import { commandsOf } from "../../../support/documents.ts";
+import { loadProgram, usageErrorOf } from "../../../support/cli/cli-program.ts";
+import { commandsOf } from "../../../support/docs/documents.ts";
 
 const program = await loadProgram();
 

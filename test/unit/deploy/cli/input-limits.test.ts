@@ -16,7 +16,7 @@ import { parseConfig, readConfig } from "../../../../deploy/docker/credentials/c
 import { hasTooManyValues } from "../../../../proto/base/value-limit.ts";
 import { seccompSetting } from "../../../../proto/model/task/seccomp.ts";
 import { readIgnoreFile } from "../../../../proto/parse/dockerignore.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-limits-"));
 after(() => rmSync(dir, { recursive: true }));
@@ -35,7 +35,7 @@ async function errorsInSmallHeap(commands: readonly (readonly string[])[]): Prom
       for (const words of commands) errors.push((await runCommand(words)).err);
       parentPort.postMessage(errors);
     });`;
-  const workerData = { url: import.meta.resolve("../../../support/run-command.ts"), commands };
+  const workerData = { url: import.meta.resolve("../../../support/cli/run-command.ts"), commands };
   const worker = new Worker(code, { eval: true, workerData, resourceLimits: { maxOldGenerationSizeMb: 128 } });
   return ((await once(worker, "message")) as [readonly string[]])[0];
 }

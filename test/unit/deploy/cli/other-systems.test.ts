@@ -14,7 +14,7 @@ import type { stackOf } from "../../../../deploy/docker/compose/stack/stack.ts";
 import { TarReader } from "../../../../native/index.ts";
 import { signalNumber } from "../../../../proto/base/signals.ts";
 import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
-import { asOnWindows } from "../../../support/as-on-windows.ts";
+import { asOnWindows } from "../../../support/cli/as-on-windows.ts";
 
 const windows = (await asOnWindows(
   "deploy/cli/build/files/walk.ts",

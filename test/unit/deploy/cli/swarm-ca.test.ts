@@ -8,7 +8,7 @@ import { VersionResponse } from "../../../../proto/gen/local.ts";
 import { ListNodesResponse } from "../../../../proto/gen/control.ts";
 import { Cluster, Node, NodeStatus_State, RootCa } from "../../../../proto/gen/objects.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
-import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../support/cli/run-command.ts";
 
 const OLD = RootCa.create({ caDigest: "old", caCertPem: Buffer.from("OLD") });
 const NEW = RootCa.create({ caDigest: "new", caCertPem: Buffer.from("NEW") });

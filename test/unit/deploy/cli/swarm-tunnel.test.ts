@@ -6,7 +6,7 @@ import { Cluster } from "../../../../proto/gen/objects.ts";
 import { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
 import { VersionResponse } from "../../../../proto/gen/local.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
-import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
+import { type CommandOutcome, runCommand } from "../../../support/cli/run-command.ts";
 
 type Change = Parameters<typeof NodeTunnel.fromPartial>[0];
 

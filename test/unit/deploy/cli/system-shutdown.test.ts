@@ -10,7 +10,7 @@ import { PassThrough } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { type TestContext, after, test } from "node:test";
 import { Command } from "commander";
-import { openClient } from "../../../../deploy/cli/client/open.ts";
+import { openClient } from "../../../../deploy/client/open.ts";
 import { addShutdown } from "../../../../deploy/cli/system/shutdown.ts";
 import { isStillRunning, readDaemonArguments, saveDaemonArguments } from "../../../../proto/base/daemon-arguments.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";

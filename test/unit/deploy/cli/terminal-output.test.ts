@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { CapsulesMessage } from "../../../../proto/gen/control.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 const TEXT = "a\x1b]0;title\x07\x1b[8m\x9bb";
 const ESCAPED = String.raw`a\x1b]0;title\x07\x1b[8m\u009bb`;

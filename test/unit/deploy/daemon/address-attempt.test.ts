@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, Socket, type TcpNetConnectOpts, createServer } from "node:net";
 import { test } from "node:test";
-import { acmeRequester } from "../../../../deploy/daemon/acme-http.ts";
-import { webhookPoster } from "../../../../deploy/daemon/post-webhook.ts";
+import { acmeRequester } from "../../../../deploy/daemon/outbound/acme-http.ts";
+import { webhookPoster } from "../../../../deploy/daemon/outbound/post-webhook.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 
 test("each address of a CA or a webhook gets a second to connect", async (t) => {

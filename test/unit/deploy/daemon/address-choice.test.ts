@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type AddressClues, candidatesOf, chooseAmong } from "../../../../deploy/daemon/address-choice.ts";
-import { chooseAdvertiseAddr } from "../../../../deploy/daemon/addresses.ts";
-import { sourceAddressFor } from "../../../../deploy/daemon/host-routes.ts";
+import { type AddressClues, candidatesOf, chooseAmong } from "../../../../deploy/daemon/addresses/address-choice.ts";
+import { chooseAdvertiseAddr } from "../../../../deploy/daemon/addresses/addresses.ts";
+import { sourceAddressFor } from "../../../../deploy/daemon/addresses/host-routes.ts";
 
 const on = (interfaceName: string, address: string) => ({ interfaceName, address });
 const PUBLIC = on("eth0", "203.0.113.5");

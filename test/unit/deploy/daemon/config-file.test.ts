@@ -7,14 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { configuredStateDir } from "../../../../deploy/config-file.ts";
-import { ignoredSettings } from "../../../../deploy/daemon/ignored-settings.ts";
+import { ignoredSettings } from "../../../../deploy/daemon/settings/ignored-settings.ts";
 import {
   type DaemonOptions,
   daemonCommand,
   loadDaemonOptions,
   parseDaemonOptions,
-} from "../../../../deploy/daemon/options.ts";
-import { validateOptions } from "../../../../deploy/daemon/validate.ts";
+} from "../../../../deploy/daemon/settings/options.ts";
+import { validateOptions } from "../../../../deploy/daemon/settings/validate.ts";
 import { ROOT } from "../../../support/source-tree.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-config-"));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
 
 test("parses default ulimits as docker does, with the last of a name winning, and rejects invalid ones", () => {
   const flags = (...texts: readonly string[]): readonly string[] => texts.flatMap((text) => ["--default-ulimit", text]);

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { DiskPressure } from "../../../../deploy/daemon/disk-pressure.ts";
+import { DiskPressure } from "../../../../deploy/daemon/host/disk-pressure.ts";
 import { ListNodesResponse } from "../../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../../proto/gen/local.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
-import { addCluster, addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { addCluster, addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 test("a disk is nearly full from 90 % on, until it is under 85 again", async () => {
   let usedPercent = 0;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { SwarmNode } from "../../../../deploy/daemon/node.ts";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
 import { systemClock as clock } from "../../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";

@@ -8,17 +8,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { ImagePeers, type NatTraversal, type NodeIdentity } from "../../../../agent/index.ts";
-import { openImageListener } from "../../../../deploy/daemon/image-listener.ts";
-import { jobNode } from "../../../support/volume-jobs.ts";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { openImageListener } from "../../../../deploy/daemon/images/image-listener.ts";
+import { jobNode } from "../../../support/agent/volume-jobs.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { TellImagesRequest } from "../../../../proto/gen/blobs.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { MemoryContent } from "../../../support/image-nodes.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { MemoryContent } from "../../../support/agent/image-nodes.ts";
 
 /** Returns a server on a port whose successor is free. */
 async function serverBeforeFreePort(): Promise<Server> {

@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { chooseImagePort, releaseDefaultImagePort } from "../../../../deploy/daemon/image-port.ts";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
-import { claimStateLevel } from "../../../../deploy/daemon/state-level.ts";
+import { chooseImagePort, releaseDefaultImagePort } from "../../../../deploy/daemon/images/image-port.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
+import { claimStateLevel } from "../../../../deploy/daemon/host/state-level.ts";
 import { isInstalled } from "../../../../proto/base/installed.ts";
 
 function stateDir(t: TestContext): string {

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localListenerAddr } from "../../../../deploy/daemon/addresses.ts";
-import type { NodeAddresses } from "../../../../deploy/daemon/config.ts";
-import { checkAdvertisedAddress } from "../../../../deploy/daemon/address-change.ts";
+import { localListenerAddr } from "../../../../deploy/daemon/addresses/addresses.ts";
+import type { NodeAddresses } from "../../../../deploy/daemon/addresses/config.ts";
+import { checkAdvertisedAddress } from "../../../../deploy/daemon/addresses/address-change.ts";
 
 const ETH0 = { interfaceName: "eth0", address: "192.168.1.7", cidr: "192.168.1.7/24" };
 const ETH1 = { interfaceName: "eth1", address: "10.0.0.7", cidr: "10.0.0.7/24" };

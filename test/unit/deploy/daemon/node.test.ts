@@ -8,7 +8,7 @@ import {
   chooseDataPathAddr,
   managerAddr,
   splitHostPort,
-} from "../../../../deploy/daemon/addresses.ts";
+} from "../../../../deploy/daemon/addresses/addresses.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 
 const one = [{ interfaceName: "eth0", address: "10.0.0.1" }];

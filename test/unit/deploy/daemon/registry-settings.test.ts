@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
-import { registryOptions } from "../../../../deploy/daemon/registry-settings.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
+import { registryOptions } from "../../../../deploy/daemon/settings/registry-settings.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "tsswarm-daemon-json-"));

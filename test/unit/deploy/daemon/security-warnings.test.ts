@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
-import { securityWarnings } from "../../../../deploy/daemon/security-warnings.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
+import { securityWarnings } from "../../../../deploy/daemon/settings/security-warnings.ts";
 
 const warnings = (line: string): string => securityWarnings(parseDaemonOptions(line.split(" "))).join("\n");
 

@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { claimStateLevel } from "../../../../deploy/daemon/state-level.ts";
+import { claimStateLevel } from "../../../../deploy/daemon/host/state-level.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 
 test("rejects a directory modified by a newer version, and accepts one from this or an older version", async () => {

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLogger } from "../../../../proto/base/log.ts";
-import { reportTo, takeSupervisor } from "../../../../deploy/daemon/systemd-notify.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { reportTo, takeSupervisor } from "../../../../deploy/daemon/host/systemd-notify.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const SUPERVISOR = { socket: "/run/notify", everyMs: 30_000 };
 

@@ -17,10 +17,10 @@ import { RpcServer } from "../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
 import { peerCredentials, serverCredentials } from "../../../../proto/rpc/tls.ts";
 import { VOLUME_PIPE } from "../../../../proto/rpc/volume-pipe.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { settled } from "../../../support/manual-clock.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { type JobNode, jobNode } from "../../../support/volume-jobs.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { settled } from "../../../support/time/manual-clock.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { type JobNode, jobNode } from "../../../support/agent/volume-jobs.ts";
 
 const [SOURCE, TARGET, OTHER] = ["s".repeat(25), "t".repeat(25), "o".repeat(25)];
 const JOB = VolumeJob.create({ id: "job", volume: "data", nodeId: TARGET, peerNodeId: SOURCE });

@@ -7,15 +7,15 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type Duplex, Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { webhookPoster } from "../../../../deploy/daemon/post-webhook.ts";
+import { webhookPoster } from "../../../../deploy/daemon/outbound/post-webhook.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { addCluster } from "../../../support/cluster-state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { addCluster } from "../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
-import { startSocksProxy } from "../../../support/socks-proxy.ts";
-import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { SECRET, hookAt } from "../../../support/webhooks.ts";
+import { startSocksProxy } from "../../../support/servers/socks-proxy.ts";
+import { type CommandOutcome, runCommand } from "../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { SECRET, hookAt } from "../../../support/fixtures/webhooks.ts";
 
 const { url: HOOK } = hookAt("a");
 

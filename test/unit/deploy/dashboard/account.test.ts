@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { DaemonClient } from "../../../../deploy/cli/client/client.ts";
+import type { DaemonClient } from "../../../../deploy/client/client.ts";
 import type { ViewState } from "../../../../deploy/dashboard/api/protocol.ts";
 import type { ClusterStatus } from "../../../../deploy/dashboard/api/status.ts";
 import { Account } from "../../../../deploy/dashboard/server/account.ts";
@@ -11,8 +11,8 @@ import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.t
 import { watch } from "../../../../manager/control/streams/watch.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { WatchRequest } from "../../../../proto/gen/control.ts";
-import { addNode, addTask, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addNode, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 async function setUp(t: TestContext) {
   const clock = new ManualClock();

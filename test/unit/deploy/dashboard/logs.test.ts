@@ -15,7 +15,7 @@ import { LINE_BYTES_MAX, LineAssembler } from "../../../../deploy/dashboard/serv
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { LogsMessage, TaskLogLine } from "../../../../proto/gen/control.ts";
 import type { LogLine } from "../../../../proto/gen/streams.ts";
-import { fastClock } from "../../../support/fast-clock.ts";
+import { fastClock } from "../../../support/time/fast-clock.ts";
 
 const PART_BYTES = 16_384;
 

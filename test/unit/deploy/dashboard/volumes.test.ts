@@ -11,7 +11,7 @@ import { StoreChange } from "../../../../proto/gen/control.ts";
 import { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import { CopyWork, VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
-import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/volume-activity.ts";
+import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/fixtures/volume-activity.ts";
 
 const NOW_MS = 100_000_000;
 

@@ -15,8 +15,8 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
 import { ACCESS } from "../../../../manager/rpc/access.ts";
-import { set } from "../../../support/network-control.ts";
-import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/packaged-dashboard.ts";
+import { set } from "../../../support/clusters/network-control.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/servers/packaged-dashboard.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};

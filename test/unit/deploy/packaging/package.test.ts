@@ -9,7 +9,7 @@ import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { readSbom } from "../../../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../../../deploy/version.ts";
-import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/packaged-dashboard.ts";
+import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/servers/packaged-dashboard.ts";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const NODE = `node-linux-${process.arch}`;

@@ -12,10 +12,10 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { WebhookMessage } from "../../../../proto/gen/alerts.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { LOCAL, ManagerGroup } from "../../../support/manager-group.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { type Body, SECRET, hookAt } from "../../../support/webhooks.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { LOCAL, ManagerGroup } from "../../../support/manager/manager-group.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { type Body, SECRET, hookAt } from "../../../support/fixtures/webhooks.ts";
 
 type Answer = Awaited<ReturnType<PostWebhook>> | "silence";
 

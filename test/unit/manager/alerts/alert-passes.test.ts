@@ -8,11 +8,11 @@ import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../../pro
 import { NodeStatus_State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { addCluster, webSpec } from "../../../support/cluster-state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { shop } from "../../../support/shop.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { type Body, hookAt } from "../../../support/webhooks.ts";
+import { addCluster, webSpec } from "../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { shop } from "../../../support/fixtures/shop.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { type Body, hookAt } from "../../../support/fixtures/webhooks.ts";
 
 const { DOWN, READY, UNKNOWN } = NodeStatus_State;
 

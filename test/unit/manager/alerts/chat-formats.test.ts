@@ -7,9 +7,9 @@ import { type PostWebhook, Sender } from "../../../../manager/alerts/sender.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Alert, Webhook } from "../../../../proto/gen/alerts.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { SECRET } from "../../../support/webhooks.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { SECRET } from "../../../support/fixtures/webhooks.ts";
 
 const DISCORD = "https://discord.com/api/webhooks/1/token";
 

@@ -13,9 +13,9 @@ import { Webhook } from "../../../../proto/gen/alerts.ts";
 import { ReplicateWork } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/volume-activity.ts";
-import type { Body } from "../../../support/webhooks.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/fixtures/volume-activity.ts";
+import type { Body } from "../../../support/fixtures/webhooks.ts";
 
 const MINUTE_MS = 60_000;
 

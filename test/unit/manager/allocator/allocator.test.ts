@@ -25,7 +25,7 @@ import {
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 interface Asked {
   readonly replicas?: number;

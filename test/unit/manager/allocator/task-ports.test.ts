@@ -18,8 +18,8 @@ import {
 } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { type ServiceNetworking, web } from "../../../support/network-control.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { type ServiceNetworking, web } from "../../../support/clusters/network-control.ts";
 
 type Version = ServiceNetworking & { readonly image?: string; readonly replicas?: number };
 

@@ -7,7 +7,7 @@ import { draftStore } from "../../../../manager/membership/initial-state.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { Cluster } from "../../../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
 
 test("a manager that skips a whole rotation by installing a snapshot rewrites its log once", async (t) => {

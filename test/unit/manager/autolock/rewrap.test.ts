@@ -13,7 +13,7 @@ import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { DiskLock, type LockFile } from "../../../../proto/model/autolock/disk-lock.ts";
 import { newUnlockKey } from "../../../../proto/model/autolock/unlock-key.ts";
-import { RecordedStore, type Replica } from "../../../support/recorded-store.ts";
+import { RecordedStore, type Replica } from "../../../support/manager/recorded-store.ts";
 import { LOSSES, SimDisk } from "../../../support/sim-disk.ts";
 
 const { signal } = new AbortController();

@@ -12,8 +12,8 @@ import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { ClusterSpec, RaftSettings } from "../../../../proto/gen/specs.ts";
 import { untilRewrapped } from "../../../../proto/model/autolock/rewrap-wait.ts";
 import { RAFT_DEFAULTS } from "../../../../proto/model/swarm-settings.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 async function open(t: TestContext, managers: number) {
   const group = await ManagerGroup.of(managers, { seed: 1 });

@@ -11,7 +11,7 @@ import {
   type Second,
   simulateDay,
   simulateStep,
-} from "../../../support/autoscale-simulation.ts";
+} from "../../../support/clusters/autoscale-simulation.ts";
 
 const REQUESTS = "min=1,max=20,requests=100";
 const CPU = "min=1,max=20,cpu=0.5";

@@ -7,8 +7,8 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { AutoscalePolicy } from "../../../../proto/gen/route-specs.ts";
 import { Figures } from "../../../../proto/gen/figures.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
-import { AutoscaleSimulation, SERVICE_ID } from "../../../support/autoscale-simulation.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { AutoscaleSimulation, SERVICE_ID } from "../../../support/clusters/autoscale-simulation.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 test("it queries nodes only for a CPU or memory target, survives their errors, and has no timer without a policy", async () => {
   const simulation = AutoscaleSimulation.start("max=4,requests=100");

@@ -8,7 +8,7 @@ import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { wantsToRun } from "../../../../proto/model/task/state.ts";
 import { ServiceCluster } from "../../../parity/support/service-front-ends.ts";
-import { AutoscaleSimulation } from "../../../support/autoscale-simulation.ts";
+import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 
 const NAME = "shop_web";

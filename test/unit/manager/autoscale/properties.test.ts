@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { isUpdateInProgress } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { Rejected, ServiceCluster } from "../../../parity/support/service-front-ends.ts";
-import { AutoscaleSimulation } from "../../../support/autoscale-simulation.ts";
+import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
 import { fc } from "../../../support/fast-check.ts";
 
 const NAME = "shop_web";

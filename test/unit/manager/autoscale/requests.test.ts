@@ -11,8 +11,8 @@ import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { withReplicaCount } from "../../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { type Requests, ServiceCluster } from "../../../parity/support/service-front-ends.ts";
-import { AutoscaleSimulation } from "../../../support/autoscale-simulation.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 import { shop, specOf, web } from "../../deploy/docker/compose/support/project.ts";
 
 const NAME = "shop_web";

@@ -24,10 +24,10 @@ import { recoveryOf } from "../../../../proto/model/recovery.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import type { Repositories, StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { BackupCluster } from "../../../support/backup-cluster.ts";
-import { clientOf } from "../../../support/network-control.ts";
-import { type CommandOutcome, runCommand } from "../../../support/run-command.ts";
-import { NFS, local, specOf } from "../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../support/clusters/backup-cluster.ts";
+import { clientOf } from "../../../support/clusters/network-control.ts";
+import { type CommandOutcome, runCommand } from "../../../support/cli/run-command.ts";
+import { NFS, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 import { reportData } from "../volumes/backups/support/series.ts";
 
 const EMPTY = { onVolumeUnavailable: VolumePolicy.EMPTY };

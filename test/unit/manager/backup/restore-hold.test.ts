@@ -26,9 +26,9 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../../proto/model/restore.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
-import { addCluster, webSpec } from "../../../support/cluster-state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { NFS, VolumeCluster, local } from "../../../support/volume-cluster.ts";
+import { addCluster, webSpec } from "../../../support/manager/cluster-state.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { NFS, VolumeCluster, local } from "../../../support/clusters/volume-cluster.ts";
 
 const DATA = { mounts: [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })] };
 

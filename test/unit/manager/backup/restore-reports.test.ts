@@ -15,8 +15,8 @@ import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { PortConfig } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const RUNS = TaskStatus.create({ state: TaskState.RUNNING });
 

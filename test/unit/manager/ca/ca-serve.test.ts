@@ -9,8 +9,8 @@ import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { nodeCaHandlers } from "../../../../manager/ca/handlers.ts";
 import { isNotApplied } from "../../../../manager/store/not-applied.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 

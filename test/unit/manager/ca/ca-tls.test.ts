@@ -23,8 +23,8 @@ import {
 } from "../../../../proto/rpc/tls.ts";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { certifySelf } from "../../../../manager/ca/certify-self.ts";
-import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/cluster-ca.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { type CaServer, type ClusterCa, makeClusterCa, serveCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
 

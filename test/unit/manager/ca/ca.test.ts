@@ -11,7 +11,7 @@ import { parseJoinToken } from "../../../../proto/model/join-token.ts";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { Authority, createRoot } from "../../../../manager/ca/authority.ts";
 import { roleOfToken, rootCaObject, rotateTokens } from "../../../../manager/ca/tokens.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const HOUR_MS = 3_600_000;
 const clock = new ManualClock();

@@ -9,9 +9,9 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 
 async function cluster() {
   const clock = new ManualClock();

@@ -14,8 +14,8 @@ import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../../../proto/model/join-token.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
-import { ANONYMOUS, type Held, RotatingGroup } from "../../../support/rotating-group.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
+import { ANONYMOUS, type Held, RotatingGroup } from "../../../support/manager/rotating-group.ts";
 
 const PHASES = [Phase.TRUST, Phase.ISSUE, Phase.RETIRE];
 const REPLACED = { code: "PermissionDenied", message: /has replaced this key/ };

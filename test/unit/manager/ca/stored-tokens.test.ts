@@ -16,10 +16,10 @@ import { InfoResponse, SwarmJoinResponse, VersionResponse } from "../../../../pr
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../../../proto/model/join-token.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL, clientOf } from "../../../support/network-control.ts";
-import { runCommand } from "../../../support/run-command.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL, clientOf } from "../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -6,8 +6,8 @@ import { acmeOf } from "../../../../manager/certificates/origin.ts";
 import { AcmeDns, RouteConfig_Tls as Tls } from "../../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { HOST } from "../../../support/certificate-cluster.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { HOST } from "../../../support/clusters/certificate-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { ACME, HOUR_MS, MINUTE_MS, dieAt } from "./fake-ca.ts";
 import { type DnsStage, SECONDARY, dnsStage } from "./fake-dns.ts";
 

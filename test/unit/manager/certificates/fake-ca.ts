@@ -15,9 +15,9 @@ import {
 } from "../../../../manager/certificates/acme.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { withUpdate } from "../../../../manager/store/with-update.ts";
-import { CertificateCluster, HOST, type LeaderSetup } from "../../../support/certificate-cluster.ts";
-import { addCluster } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { CertificateCluster, HOST, type LeaderSetup } from "../../../support/clusters/certificate-cluster.ts";
+import { addCluster } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { testRoot, sign } from "./pem.ts";
 
 export const MINUTE_MS = 60_000;

@@ -6,8 +6,8 @@ import { AcmeDns } from "../../../../proto/gen/route-specs.ts";
 import { ReplicatedJob } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
-import { addNode, webSpec } from "../../../support/cluster-state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { addNode, webSpec } from "../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { ACME, type Stage, stage } from "./fake-ca.ts";
 
 export const SECONDARY = "192.0.2.2";

@@ -9,8 +9,8 @@ import { setRecovery } from "../../../../manager/volumes/recovery/pass.ts";
 import { RouteConfig_Tls as Tls } from "../../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { Recovery } from "../../../../proto/gen/recovery.ts";
-import { HOST } from "../../../support/certificate-cluster.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { HOST } from "../../../support/clusters/certificate-cluster.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 import { ACME, HOUR_MS, MINUTE_MS, type Stage, dieAt, stage } from "./fake-ca.ts";
 
 async function ordered(s: Stage): Promise<Stage> {

@@ -11,8 +11,8 @@ import { FileKind, type SetFileResponse } from "../../../../proto/gen/files.ts";
 import { RouteConfig, RouteConfig_Tls as Tls } from "../../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { FileSpec } from "../../../../proto/gen/specs.ts";
-import { HOST } from "../../../support/certificate-cluster.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { HOST } from "../../../support/clusters/certificate-cluster.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 import { ACME, type Stage, stage } from "./fake-ca.ts";
 import { DAY_MS, START_MS, type Subject, pair, testRoot } from "./pem.ts";
 

@@ -9,9 +9,9 @@ import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { RouteConfig, RouteConfig_Tls as Tls, RouterConfig } from "../../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
-import { HOST } from "../../../support/certificate-cluster.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
-import { type Body, hookAt } from "../../../support/webhooks.ts";
+import { HOST } from "../../../support/clusters/certificate-cluster.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
+import { type Body, hookAt } from "../../../support/fixtures/webhooks.ts";
 import { ACME, HOUR_MS, MINUTE_MS, stage } from "./fake-ca.ts";
 
 const EAB_KEY = "c2VjcmV0LXNlY3JldC1zZWNyZXQ";

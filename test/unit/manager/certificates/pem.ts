@@ -7,7 +7,7 @@ import { CURVE, SIGNATURE, createRoot } from "../../../../manager/ca/authority.t
 import type { SigningRoot } from "../../../../manager/ca/leaf.ts";
 import { newKeyPem } from "../../../../manager/ca/route-authority.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 export const START_MS: number = new ManualClock().now();
 export const DAY_MS = 86_400_000;

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spanOf } from "../../../../manager/addresses/span.ts";
 import { ClusterSpec, type AddressPool } from "../../../../proto/gen/specs.ts";
-import { ManagerGroup } from "../../../support/manager-group.ts";
-import { LOCAL, refusal, set, spec } from "../../../support/network-control.ts";
+import { ManagerGroup } from "../../../support/manager/manager-group.ts";
+import { LOCAL, refusal, set, spec } from "../../../support/clusters/network-control.ts";
 
 type Control = Awaited<ReturnType<typeof set>>["control"];
 

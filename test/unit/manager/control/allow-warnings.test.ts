@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { warningsOf } from "../../../../manager/control/services/services.ts";
 import { RouteList } from "../../../../proto/gen/route-specs.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
-import { addCluster, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addCluster, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const OFFICE = ["192.0.2.0/24"];
 

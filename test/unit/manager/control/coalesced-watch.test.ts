@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { watch } from "../../../../manager/control/streams/watch.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { defined } from "../../../../proto/base/assert.ts";
-import { addTask, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const ACTIONS = new Map<number, string>(Object.entries(StoreChange_Action).map(([name, value]) => [value, name]));
 

@@ -14,7 +14,7 @@ import {
 } from "../../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 type Mode = NormalizedServiceSpec["mode"];
 

@@ -8,9 +8,9 @@ import { validateNetworkSpec } from "../../../../manager/control/validate/networ
 import { ClusterSpec, NetworkSpec } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addCluster, addTask, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL, set, refusal, spec, ipam, make, web, create } from "../../../support/network-control.ts";
+import { addCluster, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL, set, refusal, spec, ipam, make, web, create } from "../../../support/clusters/network-control.ts";
 
 test("a new network has its driver, subnet, gateway and identifier from the start", async () => {
   const { control } = await set();

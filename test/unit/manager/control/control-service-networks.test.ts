@@ -11,7 +11,15 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
 } from "../../../../proto/gen/specs.ts";
-import { type ServiceNetworking, LOCAL, set, refusal, make, web, create } from "../../../support/network-control.ts";
+import {
+  type ServiceNetworking,
+  LOCAL,
+  set,
+  refusal,
+  make,
+  web,
+  create,
+} from "../../../support/clusters/network-control.ts";
 
 test("a service refers to networks by name or id, and stores their ids", async () => {
   const { control } = await set();

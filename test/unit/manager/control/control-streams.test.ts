@@ -14,8 +14,8 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../../proto/gen/streams.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { addNode, addService, addTask, memoryStore } from "../../../support/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 0 } } };

@@ -20,8 +20,8 @@ import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addNode, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;

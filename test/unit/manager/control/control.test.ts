@@ -22,8 +22,15 @@ import {
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import {
+  addCluster,
+  addNode,
+  addService,
+  addTask,
+  memoryStore,
+  webSpec,
+} from "../../../support/manager/cluster-state.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const WORKER: CallContext = {

@@ -11,8 +11,8 @@ import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../../
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { type HeardNode, PathProbe, ProbeReady, type StreamFrame } from "../../../../proto/gen/streams.ts";
 import { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
-import { addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const NAMES = ["m1", "w1", "w2"];
 const LEADER = { leaderName: "m1" };

@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
 import { NodeSpec, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
-import { LOCAL, create, make, spec } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
-import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+import { LOCAL, create, make, spec } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
+import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 const ENCRYPTED = { options: { encrypted: "" } };
 const DIRECT = { options: { "tsswarm.datapath": "direct" } };

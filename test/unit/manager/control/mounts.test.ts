@@ -10,8 +10,8 @@ import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { Action } from "../../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 const NAME = "shop_agent";
 const [A, B] = [`sha256:${"a".repeat(64)}`, `sha256:${"b".repeat(64)}`];

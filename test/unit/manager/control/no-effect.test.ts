@@ -6,8 +6,8 @@ import { Fields } from "../../../../deploy/docker/json/fields.ts";
 import { readServiceSpec } from "../../../../deploy/docker/json/swarm/read-service.ts";
 import { IpamConfig } from "../../../../proto/gen/specs.ts";
 import { features } from "../../../../proto/model/features.ts";
-import { ACCEPTED_SERVICES, serviceBody } from "../../../support/accepted-services.ts";
-import { LOCAL, make, refusal, set, spec } from "../../../support/network-control.ts";
+import { ACCEPTED_SERVICES, serviceBody } from "../../../support/fixtures/accepted-services.ts";
+import { LOCAL, make, refusal, set, spec } from "../../../support/clusters/network-control.ts";
 
 for (const [title, { change, isNew = false, warning }] of Object.entries(ACCEPTED_SERVICES))
   test(`a service is stored with ${title}`, async () => {

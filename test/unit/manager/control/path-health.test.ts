@@ -9,7 +9,7 @@ import { Session } from "../../../../manager/dispatcher/session.ts";
 import { NodeEntry } from "../../../../proto/gen/networks.ts";
 import { Node, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 type Passes = (from: string, to: string) => boolean;
 

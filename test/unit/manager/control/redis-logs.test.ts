@@ -9,9 +9,9 @@ import { LogsRequest } from "../../../../proto/gen/control.ts";
 import type { LogLine } from "../../../../proto/gen/streams.ts";
 import { lineRecord, lineSeries, listingRecord, listingSeries } from "../../../../proto/model/redis/logs.ts";
 import { levelForTask } from "../../../../proto/model/features.ts";
-import { addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { fastClock as clock } from "../../../support/fast-clock.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { addNode, addService, addTask, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { fastClock as clock } from "../../../support/time/fast-clock.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 const spec = webSpec({ logDriver: "redis" });
 

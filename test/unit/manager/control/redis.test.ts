@@ -11,9 +11,9 @@ import type { SetRedisRequest } from "../../../../proto/gen/redis.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { DAY_MS } from "../../../../proto/model/redis/sink.ts";
 import { normalizeCluster, normalizeNode } from "../../../../proto/model/objects.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 test("a failed Redis check changes nothing, omitted settings are kept, and older nodes do not get the setting", async () => {
   const store = memoryStore(new ManualClock());

@@ -21,9 +21,9 @@ import {
 import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
 import type { NormalizedServiceSpec, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 
 const DB = { kind: FileKind.SECRET, ref: "db" };
 const using = (...references: readonly Partial<FileReference>[]): NormalizedServiceSpec =>

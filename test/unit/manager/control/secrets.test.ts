@@ -15,9 +15,9 @@ import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { UpdateUserRequest, UserSpec } from "../../../../proto/gen/users.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
-import { memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { newUserKey } from "../../../support/users.ts";
+import { memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { newUserKey } from "../../../support/manager/users.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };

@@ -8,8 +8,8 @@ import { sendImage } from "../../../../manager/control/images/send-image.ts";
 import type { SendImageMessage } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 const digest = `sha256:${"a".repeat(64)}`;

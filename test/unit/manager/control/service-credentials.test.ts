@@ -17,9 +17,9 @@ import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 const registry = "registry.example";
 const loginOf = (username: string): RegistryLogin => RegistryLogin.create({ registry, username, password: "hush" });

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stats } from "../../../../manager/control/stats/stats.ts";
 import { Figures, StatsRequest } from "../../../../proto/gen/figures.ts";
-import { addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("a node's response is reused up to the requested age, and a failure is not", async (t) => {
   const clock = new ManualClock();

@@ -9,8 +9,8 @@ import { Service } from "../../../../proto/gen/objects.ts";
 import { normalizeService } from "../../../../proto/model/objects.ts";
 import { FIRST_VERSION, specChanges } from "../../../network/support/spec-changes.ts";
 import { type Step, specWith, stepsOf, valueAt } from "../../../network/support/spec-steps.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { protoFields } from "../../../support/proto-fields.ts";
 
 const messages = protoFields();

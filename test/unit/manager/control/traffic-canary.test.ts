@@ -10,9 +10,9 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { PlannedTask_Action } from "../../../../proto/gen/control.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
-import { CanaryCluster, mounting, routed } from "../../../support/canary-cluster.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { type Change, globally, image, replicas } from "../../../support/update-cluster.ts";
+import { CanaryCluster, mounting, routed } from "../../../support/clusters/canary-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { type Change, globally, image, replicas } from "../../../support/clusters/update-cluster.ts";
 
 const trafficCanary = { share: 0.05 };
 const next = image("good:2");

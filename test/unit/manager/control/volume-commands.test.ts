@@ -16,9 +16,9 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { ForgetVolumeRequest, UseVolumeRequest, type VolumeHomeResponse } from "../../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addService, addTask } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/volume-state.ts";
+import { addService, addTask } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
 
 /** The home of db is on n1, and n2 has another copy. */
 async function twoCopies(): Promise<Store> {

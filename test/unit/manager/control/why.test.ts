@@ -14,7 +14,7 @@ import { NodeSpec_Availability, Placement, Resources, ServiceSpec } from "../../
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const CONTEXT: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
 

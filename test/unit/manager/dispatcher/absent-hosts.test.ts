@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AbsentHostsOptions, probeAbsentHosts } from "../../../../manager/dispatcher/liveness/absent-hosts.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 /** Nodes whose names begin with "m" are managers, and those with "n" are behind NAT. */
 class World {

@@ -10,8 +10,8 @@ import {
 } from "../../../../manager/dispatcher/network/attachments.ts";
 import { NetworkCatalog } from "../../../../manager/dispatcher/network/catalog.ts";
 import type { Store } from "../../../../manager/store/store.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { LOCAL, create, ipam, make, refusal, set } from "../../../support/network-control.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { LOCAL, create, ipam, make, refusal, set } from "../../../support/clusters/network-control.ts";
 
 /** Runs a new allocator after each commit, until the returned function is called. */
 function lead(store: Store): () => void {

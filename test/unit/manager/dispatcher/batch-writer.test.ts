@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { BatchWindow } from "../../../../manager/dispatcher/batch-window.ts";
 import { BatchWriter } from "../../../../manager/dispatcher/batch-writer.ts";
 import { Store } from "../../../../manager/store/store.ts";
-import { addNode } from "../../../support/cluster-state.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addNode } from "../../../support/manager/cluster-state.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("a writer ends with its term, without waiting for the log or writing what was queued", async () => {
   const [clock, proposer, term] = [new ManualClock(), new FakeProposer(), new AbortController()];

@@ -12,8 +12,8 @@ import { AssignmentChange_Action, AssignmentsMessage_Type } from "../../../../pr
 import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { assignedId } from "../../../support/assignments.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { assignedId } from "../../../support/clusters/assignments.ts";
 
 function task(id: string, state: TaskState, change: Partial<Task> = {}): NormalizedTask {
   return normalizeTask(

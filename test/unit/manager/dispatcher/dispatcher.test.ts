@@ -26,9 +26,16 @@ import { VERSION } from "../../../../proto/model/levels.ts";
 import { normalizeRegistryCredential } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { summary } from "../../../support/assignments.ts";
+import {
+  addCluster,
+  addNode,
+  addService,
+  addTask,
+  memoryStore,
+  webSpec,
+} from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { summary } from "../../../support/clusters/assignments.ts";
 
 const DESCRIPTION = { ...NodeDescription.create(), hostname: "host-n1", engineVersion: VERSION };
 

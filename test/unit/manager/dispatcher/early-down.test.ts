@@ -11,8 +11,8 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { NodeDescription, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addCluster, addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addCluster, addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const NODES = ["leader", "n1", "n2", "n3"];
 

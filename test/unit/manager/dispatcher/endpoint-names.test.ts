@@ -7,7 +7,7 @@ import { type EndpointState, endpointEntry } from "../../../../manager/dispatche
 import { Node, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { makeTask } from "../../../support/tasks.ts";
+import { makeTask } from "../../../support/fixtures/tasks.ts";
 
 function nodeIn(state: NodeStatus_State): NormalizedNode {
   return normalizeNode(Node.create({ description: { hostname: "w1" }, status: { state } }));

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HostAnswer, HostWatch } from "../../../../manager/dispatcher/liveness/host-watch.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 interface World {
   readonly clock: ManualClock;

@@ -11,8 +11,8 @@ import { TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addNode, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { addNode, addTask, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const IMAGE = `sha256:${"a".repeat(64)}`;
 const OTHER = `sha256:${"b".repeat(64)}`;

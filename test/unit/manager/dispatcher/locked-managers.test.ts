@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { ManagerStatus, NodeDescription, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { nodeDown } from "../../../../proto/model/monitoring/conditions.ts";
-import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
+import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
 
 async function open(t: TestContext) {
   const port = { isLocked: true };

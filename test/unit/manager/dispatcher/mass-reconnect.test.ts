@@ -8,8 +8,8 @@ import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { NodeDescription, NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { addCluster, addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addCluster, addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const NODES = Array.from({ length: 40 }, (_, index) => `n${index}`);
 const { DOWN, UNKNOWN } = NodeStatus_State;

@@ -5,8 +5,8 @@ import { type TestContext, test } from "node:test";
 import { PROBE_MS } from "../../../../manager/dispatcher/liveness/host-watch.ts";
 import { NatHosts } from "../../../../manager/dispatcher/liveness/nat-hosts.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
-import { withWireGuard } from "../../../support/tunnel-nodes.ts";
+import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
+import { withWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 async function open(t: TestContext) {
   const cluster = await TunnelCluster.open(t, { ownNodeId: "leader", probe: () => Promise.resolve("silent") });

@@ -7,9 +7,9 @@ import { beginHold } from "../../../../manager/backup/restore-hold.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { DataPath, type NodeDescription } from "../../../../proto/gen/objects.ts";
-import { make } from "../../../support/network-control.ts";
-import { TunnelCluster } from "../../../support/tunnel-cluster.ts";
-import { withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+import { make } from "../../../support/clusters/network-control.ts";
+import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
+import { withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 function at(hostname: string, localAddr: string): NodeDescription {
   const description = withWireGuard(hostname);

@@ -13,8 +13,8 @@ import { NetworkTableMessage } from "../../../../proto/gen/networks.ts";
 import { Network, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { normalizeNetwork } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 async function cluster(t: TestContext, count: number) {
   const clock = new ManualClock();

@@ -18,8 +18,15 @@ import { Network, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NetworkAttachmentConfig, NetworkSpec, PortConfig } from "../../../../proto/gen/specs.ts";
 import { normalizeNetwork } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import {
+  addCluster,
+  addNode,
+  addService,
+  addTask,
+  memoryStore,
+  webSpec,
+} from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const NETWORKS = ["ingress", "front", "back"];

@@ -23,7 +23,7 @@ import { createClient } from "../../../../proto/rpc/client.ts";
 import { unixChannel } from "../../../../proto/rpc/channel.ts";
 import type { Client } from "../../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../../proto/rpc/server.ts";
-import { addCluster, addNode, addTask, memoryStore } from "../../../support/cluster-state.ts";
+import { addCluster, addNode, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
 
 const never = new AbortController().signal;
 const EXIT: StreamFrame = { frame: { $case: "exit", value: { code: 7 } } };

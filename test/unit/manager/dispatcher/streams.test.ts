@@ -8,7 +8,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Queue } from "../../../../proto/base/queue.ts";
 import type { StreamFrame, StreamOpen } from "../../../../proto/gen/streams.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const OPEN: StreamOpen = { taskId: "t1", kind: undefined };
 const TARGET = { nodeId: "n1", nodeName: "worker-1" };

@@ -9,10 +9,10 @@ import { networkEntry, pathMtu } from "../../../../manager/dispatcher/network/en
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { NetworkEntry } from "../../../../proto/gen/networks.ts";
 import { DataPath, Network, type NodeDescription } from "../../../../proto/gen/objects.ts";
-import { addTask } from "../../../support/cluster-state.ts";
-import { LOCAL, make } from "../../../support/network-control.ts";
-import { type Agent, TunnelCluster } from "../../../support/tunnel-cluster.ts";
-import { newKey, olderNode, withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+import { addTask } from "../../../support/manager/cluster-state.ts";
+import { LOCAL, make } from "../../../support/clusters/network-control.ts";
+import { type Agent, TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
+import { newKey, olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 const ENCRYPTED = { options: { encrypted: "" } };
 

@@ -27,8 +27,8 @@ import { VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addCluster, addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { addCluster, addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const { FAILED, PENDING, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
 const COPY: NewJob = {

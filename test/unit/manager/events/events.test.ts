@@ -8,9 +8,9 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { parseRoute } from "../../../../proto/model/routes/text.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { ManagerGroup, never } from "../../../support/manager-group.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 
 function watched() {
   const cluster = new FakeCluster();

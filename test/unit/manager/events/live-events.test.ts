@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { LiveEvents } from "../../../../manager/events/live.ts";
 import { Network } from "../../../../proto/gen/objects.ts";
 import { normalizeNetwork } from "../../../../proto/model/objects.ts";
-import { RecordedStore } from "../../../support/recorded-store.ts";
+import { RecordedStore } from "../../../support/manager/recorded-store.ts";
 
 const never = new AbortController().signal;
 

@@ -12,11 +12,11 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { ClusterEvent } from "../../../../proto/gen/events.ts";
 import { recordText } from "../../../../proto/model/redis/helpers.ts";
 import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventRecord } from "../../../../proto/model/redis/events.ts";
-import { addNode, memoryStore } from "../../../support/cluster-state.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { fastClock } from "../../../support/fast-clock.ts";
-import { openTestHistory } from "../../../support/history.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { fastClock } from "../../../support/time/fast-clock.ts";
+import { openTestHistory } from "../../../support/manager/history.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 const never = new AbortController().signal;
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { RESERVE_BYTES } from "../../../../manager/history/retention.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
+import { RecordedStore, indexesIn, segmentPaths } from "../../../support/manager/recorded-store.ts";
 import { LOSSES } from "../../../support/sim-disk.ts";
 
 const never = new AbortController().signal;

@@ -7,9 +7,9 @@ import { Manager } from "../../../../manager/index.ts";
 import { HistorySegmentsService } from "../../../../proto/gen/history-segments.ts";
 import { NodeSpec_Availability, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
-import { RecordedStore, indexesIn } from "../../../support/recorded-store.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
+import { RecordedStore, indexesIn } from "../../../support/manager/recorded-store.ts";
 
 async function createServices(group: ManagerGroup, count: number): Promise<void> {
   const create = (_: unknown, number: number): Promise<unknown> => {

@@ -6,7 +6,7 @@ import { printEarliestTimestamp } from "../../../../proto/base/timestamp.ts";
 import { zstdDecompressSync } from "node:zlib";
 import { FileVersion } from "../../../../proto/gen/objects.ts";
 import { normalizeFileVersion } from "../../../../proto/model/objects.ts";
-import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
+import { RecordedStore, indexesIn, segmentPaths } from "../../../support/manager/recorded-store.ts";
 
 const never = new AbortController().signal;
 

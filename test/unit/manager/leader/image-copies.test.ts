@@ -20,8 +20,15 @@ import { Deployment } from "../../../../proto/gen/stacks.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
-import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import {
+  addCluster,
+  addNode,
+  addService,
+  addTask,
+  memoryStore,
+  webSpec,
+} from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const [OLD = "", NEW = ""] = ["a", "b"].map((hex) => `sha256:${hex.repeat(64)}`);
 const signal = new AbortController().signal;

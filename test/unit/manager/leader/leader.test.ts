@@ -13,9 +13,9 @@ import { Node, NodeStatus, NodeStatus_State, Service } from "../../../../proto/g
 import { normalizeNode, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
 interface Lab {
   readonly store: Store;

@@ -18,7 +18,7 @@ import {
 import { decodeStored, encodeStored } from "../../../../proto/model/stored-changes.ts";
 import { membershipHandlers } from "../../../../manager/membership/handlers.ts";
 import type { Store } from "../../../../manager/store/store.ts";
-import { type GroupMember, LogGroup } from "../../../support/log-group.ts";
+import { type GroupMember, LogGroup } from "../../../support/raft/log-group.ts";
 
 const EMPTY = RegistryCredential.create();
 /** The first release reports no version information. */

@@ -9,7 +9,7 @@ import { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { Node, Service, Task } from "../../../../proto/gen/objects.ts";
 import { normalizeNode, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 
 async function filled(): Promise<Store> {
   const store = new Store({ now: () => 0 });

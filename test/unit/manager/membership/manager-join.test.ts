@@ -7,8 +7,8 @@ import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 
 test("a join that fails at any disk call is repeated", async () => {
   const group = await ManagerGroup.of(1, { seed: 31 });

@@ -9,7 +9,7 @@ import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { LOCAL, type Machine, ManagerGroup } from "../../../support/manager-group.ts";
+import { LOCAL, type Machine, ManagerGroup } from "../../../support/manager/manager-group.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
 
 /** Advances the clock one millisecond at a time, so that a call does not end up to 20 ms late. */

@@ -11,8 +11,8 @@ import { closedPortsText } from "../../../../proto/model/routes/closed-ports.ts"
 import { hasEnded } from "../../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const ELSEWHERE = "stuck:elsewhere";
 const SILENT = "stuck:silent";

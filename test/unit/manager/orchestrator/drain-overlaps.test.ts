@@ -6,8 +6,8 @@ import { NodeSpec_Availability, UpdateConfig_Order } from "../../../../proto/gen
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { DRAIN } = NodeSpec_Availability;
 const JOB = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1, schedule: undefined } } as const;

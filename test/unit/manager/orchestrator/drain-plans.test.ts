@@ -25,10 +25,10 @@ import { TaskState, isServing } from "../../../../proto/model/task/state.ts";
 import { isFinished } from "../../../../proto/model/volume/jobs.ts";
 import { DrainChecks } from "../../../sim/drain-checks.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { COPYING, MoveCluster, STARTING } from "../../../support/move-cluster.ts";
-import { clientOf } from "../../../support/network-control.ts";
-import { runCommand } from "../../../support/run-command.ts";
-import { local, specOf } from "../../../support/volume-cluster.ts";
+import { COPYING, MoveCluster, STARTING } from "../../../support/clusters/move-cluster.ts";
+import { clientOf } from "../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
+import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const NODES = ["a", "b", "c", "d"];

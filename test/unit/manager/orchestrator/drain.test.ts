@@ -17,8 +17,8 @@ import {
   normalizeTask,
 } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;
 const { START_FIRST, STOP_FIRST } = UpdateConfig_Order;

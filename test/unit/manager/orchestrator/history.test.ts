@@ -32,7 +32,7 @@ import {
   normalizeTask,
 } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const DAY_MS = 86_400_000;
 

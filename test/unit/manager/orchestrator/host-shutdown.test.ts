@@ -14,7 +14,7 @@ import {
 import { HOST_SHUTDOWN } from "../../../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { withStatus } from "../../../../proto/model/task/times.ts";
-import type { FakeCluster } from "../../../support/fake-cluster.ts";
+import type { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 import {
   type Change,
   UpdateCluster,
@@ -23,8 +23,8 @@ import {
   placed,
   updating,
   withTask,
-} from "../../../support/update-cluster.ts";
-import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+} from "../../../support/clusters/update-cluster.ts";
+import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 function announce(fake: FakeCluster, id: string, shuttingDown = true): void {
   fake.changeNode(id, (node) => ({ ...node, description: { ...node.description, shuttingDown } }));

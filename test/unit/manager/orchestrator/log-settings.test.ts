@@ -9,7 +9,7 @@ import { LOG_CONFIG } from "../../../../proto/model/features.ts";
 import { normalizeCluster, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { logFields } from "../../../../proto/model/task/log-driver.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const TAG = { driver: "", options: { tag: "web" } };
 const JOURNALD = { driver: "journald", options: {} };

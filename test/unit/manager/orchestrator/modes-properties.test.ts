@@ -18,7 +18,7 @@ import {
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const NODES = ["n1", "n2", "n3", "n4"] as const;
 const TOTAL = 5;

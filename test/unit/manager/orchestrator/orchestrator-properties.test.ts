@@ -16,7 +16,7 @@ import {
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const NODES = ["n1", "n2", "n3", "n4"] as const;
 const SERVICES = ["s1", "s2", "s3"] as const;

@@ -13,7 +13,7 @@ import {
 import { normalizeServiceSpec, type NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 function spec(replicas: number, restart: Partial<RestartPolicy> = {}): NormalizedServiceSpec {
   const base = normalizeServiceSpec({

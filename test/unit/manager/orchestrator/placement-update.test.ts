@@ -8,7 +8,7 @@ import { ServiceSpec, UpdateConfig, UpdateConfig_Order } from "../../../../proto
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 type Mode = NormalizedServiceSpec["mode"];
 

@@ -14,7 +14,7 @@ import {
   restartDelayMaxMs,
   restartDelayMs,
 } from "../../../../manager/orchestrator/restart-policy.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const DOCKERS = RestartPolicy.create({});
 

@@ -7,8 +7,8 @@ import { OpenRequests } from "../../../../manager/orchestrator/open-requests.ts"
 import { TrafficSample } from "../../../../proto/gen/routes.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
-import { mounting, routed } from "../../../support/canary-cluster.ts";
-import { type Change, UpdateCluster, image, placed, replicas } from "../../../support/update-cluster.ts";
+import { mounting, routed } from "../../../support/clusters/canary-cluster.ts";
+import { type Change, UpdateCluster, image, placed, replicas } from "../../../support/clusters/update-cluster.ts";
 
 const ROUTERS = ["r1", "r2"];
 

@@ -6,7 +6,7 @@ import { replaceTask } from "../../../../manager/orchestrator/new-task.ts";
 import { RestartPolicy, RestartPolicy_Condition, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { type NormalizedTask, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 function web(condition: RestartPolicy_Condition = RestartPolicy_Condition.ANY): FakeCluster {
   const fake = new FakeCluster();

@@ -17,7 +17,7 @@ import {
 } from "../../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const { COMPLETED, PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_State;
 const NODES = ["n1", "n2"];

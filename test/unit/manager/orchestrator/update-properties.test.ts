@@ -20,7 +20,7 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { currentPlan, isPaused, isUpdateInProgress } from "../../../../proto/model/service/update-plan.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const NEW = "web:2";
 /** The outcome for a slot's tasks with the new image. */

@@ -14,7 +14,7 @@ import {
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { imageNeeds } from "../../../../manager/store/image-needs.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import {
   type Change,
   UpdateCluster,
@@ -24,7 +24,7 @@ import {
   replicas,
   updating,
   withTask,
-} from "../../../support/update-cluster.ts";
+} from "../../../support/clusters/update-cluster.ts";
 
 const { PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_State;
 const rollsBack = updating({

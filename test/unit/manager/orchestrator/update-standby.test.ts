@@ -14,7 +14,7 @@ import {
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { LOCAL } from "../../../support/network-control.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import {
   type Change,
   UpdateCluster,
@@ -25,7 +25,7 @@ import {
   reserving,
   updating,
   withTask,
-} from "../../../support/update-cluster.ts";
+} from "../../../support/clusters/update-cluster.ts";
 
 const { COMPLETED, PAUSED } = UpdateStatus_State;
 const hostPort: Change = (spec) => {

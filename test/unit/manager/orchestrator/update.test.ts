@@ -19,7 +19,7 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../../proto/model/task/pulling.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const { START_FIRST } = UpdateConfig_Order;
 const { CONTINUE, ROLLBACK } = UpdateConfig_FailureAction;

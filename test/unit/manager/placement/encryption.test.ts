@@ -8,10 +8,10 @@ import { placementRequestOf } from "../../../../manager/placement/request.ts";
 import type { NodeDescription } from "../../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import { addCluster } from "../../../support/cluster-state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { web } from "../../../support/network-control.ts";
-import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/tunnel-nodes.ts";
+import { addCluster } from "../../../support/manager/cluster-state.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { web } from "../../../support/clusters/network-control.ts";
+import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 async function open(mode?: ServiceSpec["mode"]): Promise<FakeCluster> {
   const cluster = new FakeCluster();

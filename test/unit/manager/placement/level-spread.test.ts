@@ -10,7 +10,7 @@ import { Node, NodeStatus, NodeStatus_State, Task } from "../../../../proto/gen/
 import { NodeSpec, Placement } from "../../../../proto/gen/specs.ts";
 import { normalizeNode, normalizeTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 
 const NODES = 180;
 const TASKS = 60;

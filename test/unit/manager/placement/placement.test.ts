@@ -26,7 +26,7 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { parseNodeResources } from "../../../../proto/model/service/generic-resource.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 interface Asked {
   readonly name?: string;

@@ -15,8 +15,8 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeCluster } from "../../../support/fake-cluster.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const { ACTIVE, PAUSE } = NodeSpec_Availability;
 

@@ -7,7 +7,7 @@ import { EMPTY_CONF_STATE, type Entry, type HardState, type Message, message } f
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { AppendLoop } from "../../../../manager/replication/append-loop.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 interface Work {
   readonly hard: HardState | null;

@@ -13,8 +13,8 @@ import { createClient } from "../../../../proto/rpc/client.ts";
 import { lockedPort } from "../../../../deploy/daemon/autolock/locked-port.ts";
 import { Outbox } from "../../../../manager/replication/grpc/outbox.ts";
 import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { heartbeat, sendIsAccepted, turn, untilConnected, withPair } from "../../../support/raft-endpoints.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { heartbeat, sendIsAccepted, turn, untilConnected, withPair } from "../../../support/raft/raft-endpoints.ts";
 
 test("messages arrive in order, with the sender's identity and address", async () => {
   await withPair(async ({ a, b }) => {

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaderHealthCheck } from "../../../../manager/replication/leader-health.ts";
 import { leaderTimeoutFactor } from "../../../../manager/replication/ticker.ts";
-import { LogGroup } from "../../../support/log-group.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { LogGroup } from "../../../support/raft/log-group.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 for (const [nodes, minMs, maxMs] of [
   [249, 800, 3_000],

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { Disk, DiskFile } from "../../../../proto/base/disk.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { decodeRecord } from "../../../../manager/replication/storage/record.ts";
-import { type ScriptResult, SCRIPT, STORAGE_DIR, ScriptedStorage } from "../../../support/raft-storage-script.ts";
+import { type ScriptResult, SCRIPT, STORAGE_DIR, ScriptedStorage } from "../../../support/raft/raft-storage-script.ts";
 import { LOSSES, type Loss, SimDisk } from "../../../support/sim-disk.ts";
 
 /**

@@ -12,7 +12,7 @@ import type { Membership } from "../../../../manager/replication/membership.ts";
 import { decodeRecord, encodeRecord } from "../../../../manager/replication/storage/record.ts";
 import { RaftStorage, type RaftStorageOptions } from "../../../../manager/replication/storage/raft-storage.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
 
 const { signal } = new AbortController();
 const DIR = "/state/manager";

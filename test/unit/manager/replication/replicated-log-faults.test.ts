@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Random, seededRandom } from "../../../../proto/base/random.ts";
-import { type GroupMember, LogGroup } from "../../../support/log-group.ts";
+import { type GroupMember, LogGroup } from "../../../support/raft/log-group.ts";
 
 const SEEDS = 12;
 const STEPS = 120;

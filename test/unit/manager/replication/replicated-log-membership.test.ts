@@ -7,7 +7,7 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { normalizeService } from "../../../../proto/model/objects.ts";
 import { forceNewCluster } from "../../../../manager/replication/replicated-log-offline.ts";
-import { LogGroup } from "../../../support/log-group.ts";
+import { LogGroup } from "../../../support/raft/log-group.ts";
 
 async function withGroup(
   options: { readonly members: number; readonly seed: number },

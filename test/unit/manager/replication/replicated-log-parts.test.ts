@@ -13,8 +13,8 @@ import { NO_MEMBERSHIP } from "../../../../manager/replication/membership.ts";
 import { Proposals, type Submitted } from "../../../../manager/replication/proposals.ts";
 import { newRaftId } from "../../../../manager/replication/raft-id.ts";
 import { TICK_MS, Ticker } from "../../../../manager/replication/ticker.ts";
-import { LogGroup } from "../../../support/log-group.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { LogGroup } from "../../../support/raft/log-group.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const CHANGES: StoreChanges = { changes: [], atMs: 7, needsLevel: 0 };
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
-import { LogGroup, memberOf } from "../../../support/log-group.ts";
+import { LogGroup, memberOf } from "../../../support/raft/log-group.ts";
 
 /** Writes through the member's store and advances the clock until the outcome is known. */
 function proposed(group: LogGroup, id: number): Promise<string> {

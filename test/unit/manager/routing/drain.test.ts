@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { type Follower, RoutingCluster, route } from "../../../support/routing-cluster.ts";
+import { type Follower, RoutingCluster, route } from "../../../support/clusters/routing-cluster.ts";
 
 interface Scene {
   readonly cluster: RoutingCluster;

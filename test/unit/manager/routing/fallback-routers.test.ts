@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { FallbackRouters } from "../../../../manager/routing/fallback-routers.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { addService, webSpec } from "../../../support/cluster-state.ts";
-import { RoutingCluster, route } from "../../../support/routing-cluster.ts";
+import { addService, webSpec } from "../../../support/manager/cluster-state.ts";
+import { RoutingCluster, route } from "../../../support/clusters/routing-cluster.ts";
 
 test("once every router is isolated, those that run the most routed services stay healthy", async () => {
   const cluster = await RoutingCluster.open();

@@ -6,8 +6,8 @@ import { RoutingCatalog } from "../../../../manager/dispatcher/network/routing-c
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { Deployment_State as State, type StackSpec } from "../../../../proto/gen/stacks.ts";
 import { isRestricted } from "../../../../proto/model/routes/routes.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { RouteCluster } from "../../../support/route-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { RouteCluster } from "../../../support/clusters/route-cluster.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 
 const PLAIN = { image: "web:1" };

@@ -10,9 +10,9 @@ import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { FileSpec } from "../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import { parseRoute } from "../../../../proto/model/routes/text.ts";
-import { addService, webSpec } from "../../../support/cluster-state.ts";
-import { passwordFile } from "../../../support/password-file.ts";
-import { type Follower, RoutingCluster } from "../../../support/routing-cluster.ts";
+import { addService, webSpec } from "../../../support/manager/cluster-state.ts";
+import { passwordFile } from "../../../support/fixtures/password-file.ts";
+import { type Follower, RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
 
 function entries({ table }: Follower): readonly RouteEntry[] {
   return [...table.routing.route.values()];

@@ -15,8 +15,8 @@ import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { routeTargetsOf } from "../../../../proto/model/routes/targets.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addService, webSpec } from "../../../support/cluster-state.ts";
-import { type Follower, RoutingCluster, route } from "../../../support/routing-cluster.ts";
+import { addService, webSpec } from "../../../support/manager/cluster-state.ts";
+import { type Follower, RoutingCluster, route } from "../../../support/clusters/routing-cluster.ts";
 
 const KEY = "the private key";
 

@@ -6,8 +6,8 @@ import { type RouteConfig, RouteConfig_Protocol } from "../../../../proto/gen/ro
 import { EndpointSpec_Mode } from "../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
-import { route } from "../../../support/routing-cluster.ts";
-import { type Change, UpdateCluster, replicas } from "../../../support/update-cluster.ts";
+import { route } from "../../../support/clusters/routing-cluster.ts";
+import { type Change, UpdateCluster, replicas } from "../../../support/clusters/update-cluster.ts";
 
 function routed(...routes: readonly RouteConfig[]): Change {
   return (spec) => ({ ...spec, routes: { routes } });

@@ -10,9 +10,9 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
-import { LogGroup, memberOf } from "../../../support/log-group.ts";
-import { LOCAL, ManagerGroup } from "../../../support/manager-group.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
+import { LogGroup, memberOf } from "../../../support/raft/log-group.ts";
+import { LOCAL, ManagerGroup } from "../../../support/manager/manager-group.ts";
 
 test("streams of a manager end when it is demoted", async () => {
   const group = await ManagerGroup.of(3, { seed: 61 });

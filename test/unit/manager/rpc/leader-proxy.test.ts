@@ -19,9 +19,9 @@ import type { RaftFrame } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import type { CallOptions, Handlers } from "../../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addNode, memoryStore, webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
+import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 
 test("a write whose reply was lost is reported as possibly applied, and a read is retried", async () => {
   const group = await ManagerGroup.of(3, { seed: 21 });

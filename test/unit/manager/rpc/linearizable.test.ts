@@ -8,7 +8,7 @@ import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import { CONTROL_READS, linearizableWrites } from "../../../../manager/rpc/linearizable.ts";
 import { isNotApplied } from "../../../../manager/store/not-applied.ts";
-import { LOCAL } from "../../../support/manager-group.ts";
+import { LOCAL } from "../../../support/manager/manager-group.ts";
 
 /** A service that knows a node only once the store is at version 2. */
 function serviceOver(log: { readonly readBarrier: (at: { version: number }) => Promise<void> }): {

@@ -30,9 +30,9 @@ import {
 } from "../../../../proto/rpc/tls.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { freePort } from "../../../http/support/ports.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
-import { LOCAL, never } from "../../../support/manager-group.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
+import { LOCAL, never } from "../../../support/manager/manager-group.ts";
 
 /** Returns an unused host:port on loopback. */
 async function freeAddr(): Promise<string> {

@@ -19,7 +19,14 @@ import type { Client } from "../../../../proto/rpc/methods.ts";
 import { collectPages, paginate, batchesOf } from "../../../../proto/rpc/pages.ts";
 import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
 import type { Store } from "../../../../manager/store/store.ts";
-import { addCluster, addNode, addService, addTask, memoryStore, webSpec } from "../../../support/cluster-state.ts";
+import {
+  addCluster,
+  addNode,
+  addService,
+  addTask,
+  memoryStore,
+  webSpec,
+} from "../../../support/manager/cluster-state.ts";
 
 const never = new AbortController().signal;
 const list = { filters: [] };

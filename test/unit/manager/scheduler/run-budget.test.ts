@@ -6,8 +6,8 @@ import { newTask } from "../../../../manager/orchestrator/new-task.ts";
 import { SchedulePass } from "../../../../manager/scheduler/schedule.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { nodeOf, serviceOf } from "../../../sim/scale/objects.ts";
-import { memoryStore } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { memoryStore } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("a run sorts 4,000 nodes at most once, and reuses sorted nodes freely", async () => {
   const store = memoryStore(new ManualClock());

@@ -10,7 +10,7 @@ import { NetworkSpec, NodeSpec_Availability, Resources } from "../../../../proto
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { PORTS_MAX } from "../../../../proto/model/network/port.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 interface Web {
   readonly image?: string;

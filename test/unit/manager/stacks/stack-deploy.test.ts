@@ -8,9 +8,9 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { LOCAL, create, refusal } from "../../../support/network-control.ts";
-import { SHOP, assertRelease, shop } from "../../../support/shop.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { LOCAL, create, refusal } from "../../../support/clusters/network-control.ts";
+import { SHOP, assertRelease, shop } from "../../../support/fixtures/shop.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 const NEWEST = { stack: "shop", requestId: "" };
 

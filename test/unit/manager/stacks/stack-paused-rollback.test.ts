@@ -6,9 +6,9 @@ import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { DeploymentStep_State, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
 function withImage(spec: NormalizedServiceSpec, image: string): NormalizedServiceSpec {
   return { ...spec, task: { ...spec.task, container: { ...spec.task.container, image } } };

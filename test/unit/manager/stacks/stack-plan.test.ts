@@ -6,9 +6,9 @@ import { RestartPolicy_Condition, ServiceSpec, UpdateConfig_FailureAction } from
 import { StackDependency_Condition, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { isTerminal } from "../../../../proto/model/task/state.ts";
-import { addCluster } from "../../../support/cluster-state.ts";
-import { LOCAL, make, spec as networkSpec } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { addCluster } from "../../../support/manager/cluster-state.ts";
+import { LOCAL, make, spec as networkSpec } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 interface Asked {
   readonly image?: string;

@@ -8,8 +8,8 @@ import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { secondWriter } from "../../../sim/updates/writer-checks.ts";
-import { LOCAL, refusal } from "../../../support/network-control.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 const { COMPLETE, ROLLED_BACK } = DeploymentState;
 const DATA = { type: Mount_Type.VOLUME, source: "data", target: "/data" };

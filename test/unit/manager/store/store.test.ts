@@ -18,7 +18,7 @@ import {
   normalizeTask,
 } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { FakeProposer } from "../../../support/fake-proposer.ts";
+import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 
 const NOW = 1_700_000_000_000;
 

@@ -8,8 +8,14 @@ import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { Manager } from "../../../../manager/manager.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { UserSpec } from "../../../../proto/gen/users.ts";
-import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
-import { type TestUser, type UserSetup, createTestUser, newUserKey, rotateTestUser } from "../../../support/users.ts";
+import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
+import {
+  type TestUser,
+  type UserSetup,
+  createTestUser,
+  newUserKey,
+  rotateTestUser,
+} from "../../../support/manager/users.ts";
 
 const DAY_MS = 86_400_000;
 const ANN: UserSetup = { name: "ann", role: "admin" };

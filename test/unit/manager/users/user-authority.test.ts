@@ -11,7 +11,7 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import type { TlsIdentity } from "../../../../proto/rpc/tls.ts";
-import { newUserKey } from "../../../support/users.ts";
+import { newUserKey } from "../../../support/manager/users.ts";
 
 const authority = new UserAuthority({ clock: systemClock, random: seededRandom(1) });
 

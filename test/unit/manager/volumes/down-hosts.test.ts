@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DownHosts } from "../../../../manager/dispatcher/liveness/down-hosts.ts";
 import { type HostAnswer, PROBE_MS, HOST_DEAD_MS } from "../../../../manager/dispatcher/liveness/host-watch.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 test("a host counts as silent only after an uninterrupted silence, and is then no longer probed", async () => {
   const clock = new ManualClock();

@@ -15,8 +15,8 @@ import { RestoreWork } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
-import { EpochCluster } from "../../../support/epoch-cluster.ts";
-import { local, specOf } from "../../../support/volume-cluster.ts";
+import { EpochCluster } from "../../../support/clusters/epoch-cluster.ts";
+import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, RETIRED, SEALED } = VolumeDisk_State;
 const POLICIES = [VolumePolicy.WAIT, VolumePolicy.EMPTY];

@@ -6,7 +6,7 @@ import { homeWarnings } from "../../../../manager/volumes/warnings.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, Resources, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const DATA = local("data");
 const PER_SLOT = local("data-{{.Task.Slot}}");

@@ -15,11 +15,11 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
-import { BackupCluster } from "../../../support/backup-cluster.ts";
-import { replicated } from "../../../support/epoch-cluster.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { commandsIn, runLine, runOk } from "../../../support/run-advice.ts";
-import { specOf } from "../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../support/clusters/backup-cluster.ts";
+import { replicated } from "../../../support/clusters/epoch-cluster.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { commandsIn, runLine, runOk } from "../../../support/cli/run-advice.ts";
+import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const GIB = 2 ** 30;
 const GROW = "tsswarm service update --mount-add src=data,dst=/data,volume-opt=size=2G,volume-opt=replicas=2 db";

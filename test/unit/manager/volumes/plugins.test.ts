@@ -8,9 +8,9 @@ import { VolumeSupport } from "../../../../proto/gen/objects.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import { levelForTask } from "../../../../proto/model/features.ts";
 import { hasExclusiveData } from "../../../../proto/model/volume/storage.ts";
-import { addService } from "../../../support/cluster-state.ts";
-import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
-import { mounting, putCopy, volumeStore } from "../../../support/volume-state.ts";
+import { addService } from "../../../support/manager/cluster-state.ts";
+import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
+import { mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
 
 const MOUNT = local("data", { volumeDriver: "rclone", volumeOptions: { size: "1" } });
 

@@ -8,7 +8,7 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { assertProperty, fc } from "../../../support/fast-check.ts";
-import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const NODES = ["a", "b", "c"] as const;
 const constraints = ["node.labels.fit!=no"];

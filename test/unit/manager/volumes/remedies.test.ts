@@ -9,10 +9,10 @@ import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { BackupCluster } from "../../../support/backup-cluster.ts";
-import { replicated } from "../../../support/epoch-cluster.ts";
-import { commandsIn, runLine, runOk } from "../../../support/run-advice.ts";
-import { local, type SpecOptions } from "../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../support/clusters/backup-cluster.ts";
+import { replicated } from "../../../support/clusters/epoch-cluster.ts";
+import { commandsIn, runLine, runOk } from "../../../support/cli/run-advice.ts";
+import { local, type SpecOptions } from "../../../support/clusters/volume-cluster.ts";
 
 const HOUR_MS = 3_600_000;
 const AUTOSCALED = { autoscale: AutoscalePolicy.create({ min: 1, max: 1 }) };

@@ -17,9 +17,9 @@ import { VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { replicaHealth } from "../../../../proto/model/volume/replica-health.ts";
-import { EpochCluster, replicated } from "../../../support/epoch-cluster.ts";
+import { EpochCluster, replicated } from "../../../support/clusters/epoch-cluster.ts";
 import { assertProperty, fc } from "../../../support/fast-check.ts";
-import { local, specOf } from "../../../support/volume-cluster.ts";
+import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 /** The service db runs on node a. The first replica is on b. */
 function running(mounts: readonly Mount[] = [replicated("data")], policy?: VolumePolicy): EpochCluster {

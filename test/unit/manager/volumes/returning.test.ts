@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;
 const DATA = local("data");

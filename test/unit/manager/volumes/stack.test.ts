@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
-import { StackCluster } from "../../../support/stack-cluster.ts";
-import { local, specOf } from "../../../support/volume-cluster.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 function stackOn(nodes: Readonly<Record<string, string>>): StackSpec {
   const services = Object.entries(nodes).map(([name, node]) => ({

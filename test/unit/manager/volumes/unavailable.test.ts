@@ -9,9 +9,9 @@ import { drainWarnings } from "../../../../manager/volumes/warnings.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL } from "../../../support/network-control.ts";
-import { VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const DATA = local("data");

@@ -7,8 +7,8 @@ import { neededVolumes, reportVolumes } from "../../../../manager/dispatcher/vol
 import type { Store } from "../../../../manager/store/store.ts";
 import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { VolumeReport } from "../../../../proto/gen/volumes.ts";
-import { addNode, addService, addTask } from "../../../support/cluster-state.ts";
-import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/volume-state.ts";
+import { addNode, addService, addTask } from "../../../support/manager/cluster-state.ts";
+import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
 
 /** A complete report of n1. */
 function report(store: Store, ...volumes: readonly Partial<VolumeReport>[]): Promise<unknown> {

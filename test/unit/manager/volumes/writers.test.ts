@@ -14,7 +14,7 @@ import {
 } from "../../../../proto/gen/specs.ts";
 import { hasExclusiveData } from "../../../../proto/model/volume/storage.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { NFS, VolumeCluster, local, specOf } from "../../../support/volume-cluster.ts";
+import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const bind = (source: string, readOnly = false): Mount =>

@@ -12,7 +12,7 @@ import type { CgroupLayout } from "../../../../native/cgroup/types.ts";
 import { weightOfShares } from "../../../../native/cgroup/v2-limits.ts";
 import type { SpecDeviceRule } from "../../../../native/container/runtime-spec.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 function line(point: string, type: string, options: string): string {
   return `30 24 0:26 / ${point} rw,relatime shared:9 - ${type} ${type} rw,${options}\n`;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type LogLineRecord, type ReadLogsOptions, readLogs } from "../../../../native/index.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 /** `files` are ordered oldest first. Returns the path of the newest. */
 function logWith(t: TestContext, ...files: readonly string[]): string {

@@ -10,7 +10,7 @@ import { type SyscallTable, syscallTables } from "../../../../native/seccomp/sys
 import { DEFAULT_CAPABILITIES } from "../../../../native/container/capabilities.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import { RET_ALLOW, RET_KILL_PROCESS, retErrno, runFilter } from "../../../support/classic-bpf.ts";
+import { RET_ALLOW, RET_KILL_PROCESS, retErrno, runFilter } from "../../../support/agent/classic-bpf.ts";
 
 const EPERM = retErrno(1);
 const ENOSYS = retErrno(38);

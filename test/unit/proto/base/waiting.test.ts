@@ -10,7 +10,7 @@ import { Notifier } from "../../../../proto/base/notifier.ts";
 import { Queue } from "../../../../proto/base/queue.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
-import { ManualClock, settled } from "../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const live = new AbortController().signal;
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
 import {
   parseRequestedResource,
   parseNodeResources,

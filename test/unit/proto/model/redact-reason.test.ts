@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Capsule, CapsuleCheck } from "../../../../proto/gen/streams.ts";
 import { capsuleFromRecord, offerCapsule } from "../../../../proto/model/monitoring/capsules.ts";
 import { redactReason } from "../../../../proto/model/monitoring/redact-reason.ts";
-import { MemorySink } from "../../../support/memory-sink.ts";
+import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
 test("a reason keeps the program and the device, without arguments and credentials", () => {
   const plain = 'exec: "db": executable file not found in $PATH';

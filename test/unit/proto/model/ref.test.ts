@@ -10,9 +10,9 @@ import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { CapsulesRequest } from "../../../../proto/gen/control.ts";
 import { Capsule, StreamFrame } from "../../../../proto/gen/streams.ts";
 import { FileReference } from "../../../../proto/gen/specs.ts";
-import { webSpec } from "../../../support/cluster-state.ts";
-import { ManualClock } from "../../../support/manual-clock.ts";
-import { LOCAL, create, make, set, spec } from "../../../support/network-control.ts";
+import { webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { LOCAL, create, make, set, spec } from "../../../support/clusters/network-control.ts";
 
 test("--secret-rm and --config-rm take an ID, a name or an ID prefix", () => {
   const files = Object.entries({ abc1: "first", abc2: "abc1", def3: "ab" }).map(([id, name]) =>

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseDaemonOptions } from "../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
 import { STRICT_CHECKS, parseStrict } from "../../../../proto/model/strict.ts";
 import { ROOT } from "../../../support/source-tree.ts";
 

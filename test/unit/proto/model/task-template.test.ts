@@ -6,9 +6,9 @@ import { expandTask } from "../../../../agent/task/templates.ts";
 import { type TemplateContext, checkTemplate, renderTemplate } from "../../../../proto/model/task/template.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
-import { makeTask, taskId } from "../../../support/tasks.ts";
+import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 import { isPerNode, isPerSlot, storageKindOf } from "../../../../proto/model/volume/storage.ts";
-import { INVALID_TEMPLATES, TEMPLATES } from "../../../support/templates.ts";
+import { INVALID_TEMPLATES, TEMPLATES } from "../../../support/fixtures/templates.ts";
 
 const FACTS: TemplateContext = {
   Service: { ID: "s1", Name: "web", Labels: { tier: "front", "com.example.zone": "a" } },

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasPlainStorage, sizedOptions } from "../../../../proto/model/volume/sized.ts";
 import { volumeMount } from "../../../../proto/model/volume/volume.ts";
-import { local } from "../../../support/volume-cluster.ts";
+import { local } from "../../../support/clusters/volume-cluster.ts";
 
 test("a size has defaults for the other options, and is nothing to mount", () => {
   assert.deepEqual(sizedOptions({ size: "1G" }), { capacityBytes: 2 ** 30, replicas: 1, replicaIntervalMs: 60_000 });

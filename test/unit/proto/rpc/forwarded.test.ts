@@ -22,8 +22,8 @@ import type { Client, Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer } from "../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
 import { anonymousCredentials, clientCredentials, serverCredentials } from "../../../../proto/rpc/tls.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
 
 type DispatcherClient = Client<typeof DispatcherService>;
 

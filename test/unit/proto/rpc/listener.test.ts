@@ -18,8 +18,8 @@ import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../../../proto/rpc/tls.ts";
-import { makeClusterCa } from "../../../support/cluster-ca.ts";
-import { spinUntil } from "../../../support/spin-until.ts";
+import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { spinUntil } from "../../../support/time/spin-until.ts";
 
 const HEADERS = { "content-type": "application/grpc", te: "trailers" } as const;
 const worker = ["worker"] as const;

@@ -4,7 +4,7 @@
 import type { Clock } from "../../../../../proto/base/clock.ts";
 import { SwarmError, invalid } from "../../../../../proto/base/errors.ts";
 import { Notifier } from "../../../../../proto/base/notifier.ts";
-import type { SystemClient } from "../../../../cli/client/system.ts";
+import type { SystemClient } from "../../../../client/api/system.ts";
 import type { EventMessage } from "../../../../docker/json/responses.ts";
 import { EVENTS_MAX, type EventBatch, type EventList, type EventQuery, mergeEvents } from "../../../api/timeline.ts";
 import { eventTest, timelineEvent } from "./select.ts";

@@ -1,7 +1,7 @@
 // Times from the page, and the manager's clock, which may differ from that of this host.
 
 import { invalid } from "../../../../../proto/base/errors.ts";
-import type { DaemonClient } from "../../../../cli/client/client.ts";
+import type { DaemonClient } from "../../../../client/client.ts";
 
 export async function managerTime(client: DaemonClient): Promise<number> {
   const time = (await (await client.system()).dockerInfo())["SystemTime"];

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { PipeEnd } from "../../../../../agent/volume/jobs/pipe-end.ts";
-import { ManualClock, settled } from "../../../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../../../support/time/manual-clock.ts";
 
 const WRITE_BYTES = 32_768;
 

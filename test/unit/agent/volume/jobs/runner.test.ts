@@ -17,8 +17,8 @@ import {
   VolumeJobStatus,
   VolumeJobStatus_State,
 } from "../../../../../proto/gen/volume-jobs.ts";
-import { ManualClock, settled } from "../../../../support/manual-clock.ts";
-import { type JobNode, dialInMemory, jobNode } from "../../../../support/volume-jobs.ts";
+import { ManualClock, settled } from "../../../../support/time/manual-clock.ts";
+import { type JobNode, dialInMemory, jobNode } from "../../../../support/agent/volume-jobs.ts";
 
 const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
 const ACTIVATE = { $case: "activate", value: ActivateWork.create() } as const;

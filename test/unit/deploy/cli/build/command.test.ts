@@ -11,7 +11,7 @@ import { Display } from "../../../../../deploy/cli/build/progress/display.ts";
 import { frameOf } from "../../../../../deploy/cli/build/progress/frame.ts";
 import { Step } from "../../../../../deploy/cli/build/progress/steps.ts";
 import { StatusResponse, Vertex, VertexLog } from "../../../../../proto/gen/buildkit.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 const root = fs.mkdtempSync(`${tmpdir()}/tsswarm-context-`);
 after(() => fs.rmSync(root, { recursive: true }));

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { portsText } from "../../../../../deploy/cli/container/port.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import type { ScriptedApi } from "../../../../support/scripted-api.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import type { ScriptedApi } from "../../../../support/cli/scripted-api.ts";
 
 async function sentFor(line: string): Promise<unknown> {
   let sent: unknown;

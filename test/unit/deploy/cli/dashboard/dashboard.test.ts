@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { selectedSource } from "../../../../../deploy/cli/dashboard/source.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 test("dashboard rejects invalid and conflicting flags", async () => {
   for (const [flags, error] of [

@@ -7,8 +7,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image, ImageProgress, ImageStep, type ImageUpload } from "../../../../../proto/gen/local.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
-import { Terminal } from "../../../../support/terminal.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
+import { Terminal } from "../../../../support/cli/terminal.ts";
 
 const PROGRESS: readonly ImageProgress[] = [
   { status: "The image web:1 already exists, renaming the old one with ID sha256:1 to empty string" },

@@ -9,8 +9,8 @@ import { after, test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image, ImageProgress, type PullImageRequest, type PushImageRequest } from "../../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
-import { Terminal } from "../../../../support/terminal.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
+import { Terminal } from "../../../../support/cli/terminal.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-transfer-cli-"));
 after(() => rmSync(dir, { recursive: true, force: true }));

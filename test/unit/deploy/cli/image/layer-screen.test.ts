@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { LayerScreen } from "../../../../../deploy/cli/image/layer-screen.ts";
 import { ImageProgress } from "../../../../../proto/gen/local.ts";
-import { Terminal } from "../../../../support/terminal.ts";
+import { Terminal } from "../../../../support/cli/terminal.ts";
 
 let now = 0;
 const screenOn = (stdout: object): LayerScreen =>

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
-import { createDaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import { createDaemonClient } from "../../../../../deploy/client/client.ts";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { pushToNodes } from "../../../../../deploy/cli/image/to-nodes.ts";
 import { type ControlService, SendImageMessage } from "../../../../../proto/gen/control.ts";

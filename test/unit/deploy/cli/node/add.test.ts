@@ -11,8 +11,8 @@ import { type CreateJoinTokenRequest, CreateJoinTokenResponse } from "../../../.
 import { InfoResponse, VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Node, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../../../proto/gen/specs.ts";
-import { FakeSshHost } from "../../../../support/fake-ssh-host.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { FakeSshHost } from "../../../../support/cli/fake-ssh-host.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 const SECRET = "SWMTKN-1-secret";
 const READY = /^Node w1 \(node2\) is ready as a worker\.$/m;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { drainView } from "../../../../../deploy/cli/node/drain-view.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { makeTask } from "../../../../support/tasks.ts";
+import { makeTask } from "../../../../support/fixtures/tasks.ts";
 
 const names = new Map([["n1", "m2"]]);
 

@@ -8,7 +8,7 @@ import { untilDrained } from "../../../../../deploy/cli/node/drain-wait.ts";
 import { WatchMessage } from "../../../../../proto/gen/control.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { makeTask } from "../../../../support/tasks.ts";
+import { makeTask } from "../../../../support/fixtures/tasks.ts";
 
 /** Returns the seconds until the wait for a task that never stops fails. */
 async function secondsWaited({ isRouted }: { readonly isRouted: boolean }): Promise<number> {

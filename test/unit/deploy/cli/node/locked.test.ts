@@ -7,7 +7,7 @@ import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../../../proto/gen/local.ts";
 import { Node, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { normalizeNode } from "../../../../../proto/model/objects.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 test("a locked manager is Down for monitoring scripts, and its manager status is Locked", async () => {
   const status = { state: NodeStatus_State.DOWN, locked: true };

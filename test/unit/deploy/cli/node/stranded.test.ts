@@ -7,10 +7,10 @@ import { systemClock } from "../../../../../proto/base/clock.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { NodeRole, NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
-import { MoveCluster } from "../../../../support/move-cluster.ts";
-import { clientOf } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { clientOf } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const WORKERS = { constraints: ["node.role==worker"] };
 

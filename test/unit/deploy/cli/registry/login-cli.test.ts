@@ -9,7 +9,7 @@ import { after, beforeEach, test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../../../../proto/gen/specs.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "tsswarm-login-"));
 const file = join(dir, "config.json");

@@ -6,9 +6,9 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { parseContext } from "../../../../../deploy/cli/contexts/parse.ts";
-import { select } from "../../../../../deploy/cli/contexts/selection.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { parseContext } from "../../../../../deploy/client/contexts/parse.ts";
+import { select } from "../../../../../deploy/client/contexts/selection.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 import { TLS, credentials, scratch } from "./fixtures.ts";
 
 const FILE = { version: 1, endpoints: ["tcp://192.0.2.1:2377", "tcp://192.0.2.2:2377"], tls: TLS };

@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import { readContext, useContext, writeContext } from "../../../../../deploy/cli/contexts/store.ts";
+import { readContext, useContext, writeContext } from "../../../../../deploy/client/contexts/store.ts";
 import { lockedPort } from "../../../../../deploy/daemon/autolock/locked-port.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
@@ -15,7 +15,7 @@ import { ImageProgress, ImageUpload, VersionResponse } from "../../../../../prot
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { probeLock } from "../../../../../proto/rpc/lock-probe.ts";
 import { freePort } from "../../../../http/support/ports.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { OTHER_ROOT, TLS, clientFor, credentials, scratch, serveManager, withData } from "./fixtures.ts";
 
 const named = (name: string) => ({

@@ -7,7 +7,7 @@ import { type AddressInfo, type Socket, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { type Target, openClient } from "../../../../../deploy/cli/client/open.ts";
+import { type Target, openClient } from "../../../../../deploy/client/open.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
@@ -15,7 +15,7 @@ import { systemRandom } from "../../../../../proto/base/random.ts";
 import { ControlService } from "../../../../../proto/gen/control.ts";
 import { LocalService } from "../../../../../proto/gen/local.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../../../proto/rpc/server.ts";
-import { newUserKey } from "../../../../support/users.ts";
+import { newUserKey } from "../../../../support/manager/users.ts";
 
 const authority = new UserAuthority({ clock: systemClock, random: systemRandom });
 export const [ROOT, OTHER_ROOT] = [await authority.createRoot(), await authority.createRoot()];

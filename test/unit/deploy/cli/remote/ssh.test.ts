@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { parseEndpoint } from "../../../../../deploy/cli/contexts/endpoint.ts";
+import { parseEndpoint } from "../../../../../deploy/client/contexts/endpoint.ts";
 import { clientFor, scratch } from "./fixtures.ts";
 
 async function through(t: TestContext, script: string | undefined, command?: string) {

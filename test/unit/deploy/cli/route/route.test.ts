@@ -16,7 +16,7 @@ import {
   CertificateStatus_State as State,
 } from "../../../../../proto/gen/routes.ts";
 import { parseRoute } from "../../../../../proto/model/routes/text.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 interface Scene {
   readonly certificate?: Partial<CertificateStatus>;

@@ -8,8 +8,8 @@ import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { readReferences, referencesJson } from "../../../../../deploy/docker/json/file-references.ts";
 import { readFile } from "../../../../../deploy/docker/json/files.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
-import { LOCAL, set } from "../../../../support/network-control.ts";
-import { type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { LOCAL, set } from "../../../../support/clusters/network-control.ts";
+import { type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 const control = Object.fromEntries(
   Object.entries((await set()).control).map(([name, call]) => [name, (request: never) => call(request, LOCAL)]),

@@ -12,8 +12,8 @@ import {
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Service, TrafficCanary, UpdateStatus, UpdateStatus_State as State } from "../../../../../proto/gen/objects.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
-import { webSpec } from "../../../../support/cluster-state.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
+import { webSpec } from "../../../../support/manager/cluster-state.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 
 const trafficCanary = TrafficCanary.create({ share: 0.05, durationMs: 300_000 });
 const PENDING = UpdateStatus.create({ state: State.UPDATING, startedAtMs: 1, canary: 1, trafficCanary });

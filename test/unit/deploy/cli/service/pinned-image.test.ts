@@ -10,7 +10,7 @@ import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ResolveImageResponse } from "../../../../../proto/gen/local.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
-import { webSpec } from "../../../../support/cluster-state.ts";
+import { webSpec } from "../../../../support/manager/cluster-state.ts";
 
 const [OLD = "", NEW = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
 const ARM = { os: "linux", architecture: "arm64" };

@@ -9,7 +9,7 @@ import { type ClosedPorts_Listener, RouteTarget } from "../../../../../proto/gen
 import { type NormalizedTask, normalizeService } from "../../../../../proto/model/objects.ts";
 import { closedPortsText, summarized } from "../../../../../proto/model/routes/closed-ports.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { makeTask } from "../../../../support/tasks.ts";
+import { makeTask } from "../../../../support/fixtures/tasks.ts";
 
 const ELSEWHERE = [{ address: "::", port: 80 }];
 

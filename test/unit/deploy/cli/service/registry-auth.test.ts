@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { after, test } from "node:test";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 
 const env = { DOCKER_CONFIG: await mkdtemp(`${tmpdir()}/registry-auth-`) };
 after(() => rm(env.DOCKER_CONFIG, { recursive: true }));

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Image } from "../../../../../proto/gen/local.ts";
-import { LOCAL, refusal } from "../../../../support/network-control.ts";
-import { runCommand, type CommandSetup } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { LOCAL, refusal } from "../../../../support/clusters/network-control.ts";
+import { runCommand, type CommandSetup } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { shop, web } from "../../docker/compose/support/project.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;

@@ -20,9 +20,9 @@ import {
   normalizeServiceSpec,
 } from "../../../../../proto/model/objects.ts";
 import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
-import { LOCAL, refusal, set } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { LOCAL, refusal, set } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { printedWeb, shop, web } from "../../docker/compose/support/project.ts";
 
 const { DEFAULT, EMPTY, WAIT } = VolumePolicy;

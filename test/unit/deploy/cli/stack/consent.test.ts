@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { after, test } from "node:test";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 
 const root = realpathSync(mkdtempSync(`${tmpdir()}/tsswarm-consent-`));
 after(() => rmSync(root, { recursive: true }));

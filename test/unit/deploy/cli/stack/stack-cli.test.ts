@@ -13,9 +13,9 @@ import { NodeRole } from "../../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 
 const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
 

@@ -13,13 +13,13 @@ import { StatsMessage, Usage } from "../../../../../proto/gen/figures.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { minuteSeries } from "../../../../../proto/model/monitoring/redis-stats.ts";
 import { MINUTE_MS, averageBySteps } from "../../../../../proto/model/monitoring/stats.ts";
-import { addCluster, addNode, memoryStore } from "../../../../support/cluster-state.ts";
-import { spinUntil } from "../../../../support/spin-until.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
-import { MeasuredNode, START_MS } from "../../../../support/measured-node.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
+import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
+import { spinUntil } from "../../../../support/time/spin-until.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { MeasuredNode, START_MS } from "../../../../support/agent/measured-node.ts";
+import { MemorySink } from "../../../../support/agent/memory-sink.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 
 /**
  * Ten minutes of stats for a removed service. "down" and "gone" ran for the first five. "up" ran throughout but lost

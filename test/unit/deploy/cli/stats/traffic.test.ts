@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StatsMessage, Usage } from "../../../../../proto/gen/figures.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 const DB = Usage.create({ name: "db", tasks: 1, cpus: 1 });
 const FAST = Usage.create({ name: "web", tasks: 1, traffic: { requests: 90, latencies: [90] } });

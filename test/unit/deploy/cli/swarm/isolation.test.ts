@@ -8,7 +8,7 @@ import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Node } from "../../../../../proto/gen/objects.ts";
 import { ClusterSpec } from "../../../../../proto/gen/specs.ts";
 import { storedIsolation, unisolatedNodesWarning } from "../../../../../proto/model/network/isolation.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 test("a request without the setting keeps it, and off is stored as absent", () => {
   assert.equal(changedCluster(ClusterSpec.create({ networkIsolation: true }), {}).networkIsolation, true);

@@ -8,7 +8,7 @@ import { VersionResponse, type RepositoryRequest } from "../../../../../proto/ge
 import { Cluster, Network } from "../../../../../proto/gen/objects.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 
 const HELD: RestoreStatus = {
   ...RestoreStatus.create({ held: true }),

@@ -12,7 +12,7 @@ import {
   PruneImagesResponse,
   Volume,
 } from "../../../../../proto/gen/local.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 const EMPTY = DiskUsageResponse.create();
 const image = {

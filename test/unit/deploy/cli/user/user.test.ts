@@ -4,17 +4,17 @@ import assert from "node:assert/strict";
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { Writable } from "node:stream";
 import { test } from "node:test";
-import type { ContextFile } from "../../../../../deploy/cli/contexts/file.ts";
+import type { ContextFile } from "../../../../../deploy/client/contexts/file.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import type { LevelGate } from "../../../../../manager/store/level-gate.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
-import { addCluster, memoryStore } from "../../../../support/cluster-state.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
-import { clientOf } from "../../../../support/network-control.ts";
-import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { addCluster, memoryStore } from "../../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { clientOf } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 type Run = (line: string, setup?: CommandSetup) => Promise<CommandOutcome>;
 

@@ -7,7 +7,7 @@ import { PlanServiceResponse, WatchMessage } from "../../../../../proto/gen/cont
 import { Node } from "../../../../../proto/gen/objects.ts";
 import { VolumeJob } from "../../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove, VolumeMove_Phase } from "../../../../../proto/gen/volume-moves.ts";
-import { type CommandSetup, runCommand } from "../../../../support/run-command.ts";
+import { type CommandSetup, runCommand } from "../../../../support/cli/run-command.ts";
 
 const { COMPLETE, COPYING, FAILED } = VolumeMove_Phase;
 const ROUTE = { sourceNodeId: "n1", sourceHostname: "w1", targetHostname: "w2" };

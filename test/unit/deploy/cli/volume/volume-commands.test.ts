@@ -10,9 +10,9 @@ import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import type { ClusterEvent } from "../../../../../proto/gen/events.ts";
 import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
-import { clientOf } from "../../../../support/network-control.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
-import { NFS, VolumeCluster, local } from "../../../../support/volume-cluster.ts";
+import { clientOf } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
+import { NFS, VolumeCluster, local } from "../../../../support/clusters/volume-cluster.ts";
 
 /**
  * The service db runs on node a with this mount. The cluster settles after each call, and the CLI's clock runs fast.

@@ -9,7 +9,7 @@ import { AuditLog, DENIALS_PER_MINUTE_MAX } from "../../../../../deploy/daemon/a
 import { createLogger } from "../../../../../proto/base/log.ts";
 import { AuditEntry, ReadAuditRequest } from "../../../../../proto/gen/audit.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { folderOf } from "../http/served.ts";
 
 const user = (name: string) => ({ kind: "user", name, keyHash: "00", addr: "10.0.0.9:5000" }) as const;

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileSpec, NetworkSpec, RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";
-import { filtersQuery } from "../../../../support/api-client.ts";
-import { webSpec } from "../../../../support/cluster-state.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { filtersQuery } from "../../../../support/servers/api-client.ts";
+import { webSpec } from "../../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { markedCluster } from "./marked-cluster.ts";
 import { markedDaemon } from "./marked-daemon.ts";
 

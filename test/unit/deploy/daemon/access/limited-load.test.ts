@@ -10,7 +10,7 @@ import { ControlService } from "../../../../../proto/gen/control.ts";
 import { StreamFrame } from "../../../../../proto/gen/streams.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
-import { filtersQuery } from "../../../../support/api-client.ts";
+import { filtersQuery } from "../../../../support/servers/api-client.ts";
 import { markedCluster } from "./marked-cluster.ts";
 import { markedDaemon } from "./marked-daemon.ts";
 

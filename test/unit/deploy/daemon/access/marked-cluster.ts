@@ -24,9 +24,9 @@ import { authoredStore, withAuthors } from "../../../../../manager/events/author
 import { KINDS } from "../../../../../manager/store/kinds.ts";
 import { authorizeControl } from "../../../../../manager/users/authorize-control.ts";
 import { FastCluster } from "../../../../sim/week/cluster.ts";
-import { addNode } from "../../../../support/cluster-state.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
-import { createTestUser } from "../../../../support/users.ts";
+import { addNode } from "../../../../support/manager/cluster-state.ts";
+import { MemorySink } from "../../../../support/agent/memory-sink.ts";
+import { createTestUser } from "../../../../support/manager/users.ts";
 
 export type Role = "viewer" | "other" | "owner" | "admin";
 

@@ -10,7 +10,7 @@ import type { Backend } from "../../../../../deploy/daemon/http/route.ts";
 import { ROUTES } from "../../../../../deploy/daemon/http/routes.ts";
 import type { ApiRequest } from "../../../../../deploy/daemon/http/server/request.ts";
 import { createRouter } from "../../../../../deploy/daemon/http/server/router.ts";
-import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/settings/options.ts";
 import { EventReader } from "../../../../../manager/events/reader.ts";
 import { createHistoryQueries } from "../../../../../manager/history/query/handlers.ts";
 import { UserDirectory } from "../../../../../manager/users/directory.ts";

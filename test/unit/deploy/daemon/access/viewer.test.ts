@@ -15,7 +15,7 @@ import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { invoke } from "../../../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../../../proto/rpc/methods.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
-import { filtersQuery } from "../../../../support/api-client.ts";
+import { filtersQuery } from "../../../../support/servers/api-client.ts";
 import { type Role, markedCluster } from "./marked-cluster.ts";
 import { markedDaemon } from "./marked-daemon.ts";
 

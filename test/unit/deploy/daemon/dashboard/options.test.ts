@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { checkPort } from "../../../../../deploy/daemon/dashboard/checks.ts";
 import { hostsOf, settingsOf } from "../../../../../deploy/daemon/dashboard/settings.ts";
-import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
-import { validateOptions } from "../../../../../deploy/daemon/validate.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/settings/options.ts";
+import { validateOptions } from "../../../../../deploy/daemon/settings/validate.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
-import { writeServerCertificate } from "../../../../support/server-certificate.ts";
+import { writeServerCertificate } from "../../../../support/fixtures/server-certificate.ts";
 
 const parse = (line: string) => parseDaemonOptions(line.replaceAll("+", "--dashboard-").split(" "));
 

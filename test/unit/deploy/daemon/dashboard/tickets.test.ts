@@ -8,7 +8,7 @@ import { TICKETS_MAX, TICKET_LIFETIME_MS, Tickets } from "../../../../../deploy/
 import { CONNECTIONS_PER_USER_MAX } from "../../../../../deploy/daemon/remote/user-connections.ts";
 import { TicketHolder } from "../../../../../deploy/dashboard/team/ticket-holder.ts";
 import { sha256Hex } from "../../../../../proto/base/sha256.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { openPort } from "../remote/port.ts";
 
 const DAY_MS = 86_400_000;

@@ -13,8 +13,8 @@ import { decodeFrames } from "../../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { Chunk, PruneRequest, SolveRequest } from "../../../../../proto/gen/buildkit.ts";
 import { testEachFile } from "../../../../raft/support/conformance.ts";
-import { filtersQuery } from "../../../../support/api-client.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { filtersQuery } from "../../../../support/servers/api-client.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import { testAsRoot } from "../../../../support/root.ts";
 import { BUILT, STEP as step, scriptedBuilder } from "./scripted-builder.ts";
 

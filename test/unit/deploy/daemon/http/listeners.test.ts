@@ -10,9 +10,9 @@ import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { promisify } from "node:util";
 import { json } from "../../../../../deploy/daemon/http/server/response.ts";
 import type { Routes } from "../../../../../deploy/daemon/http/route.ts";
-import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
-import { makeClusterCa } from "../../../../support/cluster-ca.ts";
-import { RawConnection } from "../../../../support/raw-connection.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/settings/options.ts";
+import { makeClusterCa } from "../../../../support/manager/cluster-ca.ts";
+import { RawConnection } from "../../../../support/servers/raw-connection.ts";
 import { testAsRoot } from "../../../../support/root.ts";
 import { folderOf, served } from "./served.ts";
 

@@ -7,10 +7,10 @@ import type { TestContext } from "node:test";
 import { ApiServer } from "../../../../../deploy/daemon/http/server/server.ts";
 import type { Backend, Route } from "../../../../../deploy/daemon/http/route.ts";
 import { ApiListeners } from "../../../../../deploy/daemon/http/listeners/listeners.ts";
-import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/settings/options.ts";
 import { silentLogger as logger } from "../../../../../proto/base/log.ts";
-import { ApiClient } from "../../../../support/api-client.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ApiClient } from "../../../../support/servers/api-client.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 
 export function folderOf(t: TestContext): string {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-api-"));

@@ -12,9 +12,9 @@ import { IDLE_MAX, IDLE_MS } from "../../../../../deploy/daemon/http/server/conn
 import { BODY_MS } from "../../../../../deploy/daemon/http/server/server.ts";
 import type { Route } from "../../../../../deploy/daemon/http/route.ts";
 import { aborted } from "../../../../../proto/base/abort.ts";
-import { spinUntil } from "../../../../support/spin-until.ts";
-import { settled } from "../../../../support/manual-clock.ts";
-import { RawConnection } from "../../../../support/raw-connection.ts";
+import { spinUntil } from "../../../../support/time/spin-until.ts";
+import { settled } from "../../../../support/time/manual-clock.ts";
+import { RawConnection } from "../../../../support/servers/raw-connection.ts";
 import { served } from "./served.ts";
 
 /** The signal of the latest waiting request. */

@@ -19,7 +19,7 @@ import {
   type MetricsServerOptions,
 } from "../../../../../deploy/daemon/metrics/server.ts";
 import { metricsText } from "../../../../../deploy/daemon/metrics/text.ts";
-import { parseDaemonOptions } from "../../../../../deploy/daemon/options.ts";
+import { parseDaemonOptions } from "../../../../../deploy/daemon/settings/options.ts";
 import { usageV2 } from "../../../../../native/cgroup/usage.ts";
 import { CgroupMeter, type Container } from "../../../../../native/index.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
@@ -27,7 +27,7 @@ import { silentLogger } from "../../../../../proto/base/log.ts";
 import { ContainerConfig } from "../../../../../proto/gen/containers.ts";
 import { DurationHistogram, type MetricFamily, counter, gauge } from "../../../../../proto/model/monitoring/metrics.ts";
 import { eventually } from "../../../../cluster/support/timeouts.ts";
-import { DOCUMENTED, valuesOf } from "../../../../support/metrics.ts";
+import { DOCUMENTED, valuesOf } from "../../../../support/docs/metrics.ts";
 import { readSources } from "../../../../support/source-tree.ts";
 import { folderOf } from "../http/served.ts";
 

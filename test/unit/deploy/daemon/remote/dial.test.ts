@@ -27,8 +27,8 @@ import { ApiOpen, type StreamFrame } from "../../../../../proto/gen/streams.ts";
 import type { NormalizedNode } from "../../../../../proto/model/objects.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import { fromWire } from "../../../../../proto/rpc/status.ts";
-import { addNode, memoryStore } from "../../../../support/cluster-state.ts";
-import { spinUntil } from "../../../../support/spin-until.ts";
+import { addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
+import { spinUntil } from "../../../../support/time/spin-until.ts";
 import { send } from "./tunnel.ts";
 
 const ANN = { kind: "user", name: "ann", keyHash: "ab", addr: "192.0.2.1:5" } as const;

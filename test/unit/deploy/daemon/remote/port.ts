@@ -25,9 +25,9 @@ import type { CallContext } from "../../../../../proto/rpc/caller.ts";
 import { RpcServer, sameAccess } from "../../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../../proto/rpc/tls-caller.ts";
 import { type TlsIdentity, serverCredentials } from "../../../../../proto/rpc/tls.ts";
-import { makeClusterCa } from "../../../../support/cluster-ca.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
-import { newUserKey } from "../../../../support/users.ts";
+import { makeClusterCa } from "../../../../support/manager/cluster-ca.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
+import { newUserKey } from "../../../../support/manager/users.ts";
 import { handlersOf } from "./tunnel.ts";
 
 const ROUTES: Routes = {

@@ -11,7 +11,7 @@ import { REQUESTS_PER_USER_MAX } from "../../../../../deploy/daemon/http/server/
 import { UserRole } from "../../../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../../../proto/model/users/user.ts";
 import { UNAUTHENTICATED_BYTES_MAX } from "../../../../../proto/rpc/listener.ts";
-import { spinUntil } from "../../../../support/spin-until.ts";
+import { spinUntil } from "../../../../support/time/spin-until.ts";
 import { openPort } from "./port.ts";
 import { send } from "./tunnel.ts";
 

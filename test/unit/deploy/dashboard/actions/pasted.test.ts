@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
-import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import type { DaemonClient } from "../../../../../deploy/client/client.ts";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { storedCredentials } from "../../../../../deploy/cli/registry/stored-credentials.ts";
 import { readStack } from "../../../../../deploy/cli/stack/files.ts";

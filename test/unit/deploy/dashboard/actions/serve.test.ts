@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import type { DaemonClient } from "../../../../../deploy/client/client.ts";
 import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { type ErrorCode, SwarmError } from "../../../../../proto/base/errors.ts";

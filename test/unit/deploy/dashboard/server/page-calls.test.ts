@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ServerMessage } from "../../../../../deploy/dashboard/api/protocol.ts";
 import { CALL_LIMITS, PageCalls } from "../../../../../deploy/dashboard/server/http/page-calls.ts";
-import { fakeAccess, fakeAccount } from "../../../../support/dashboard-server.ts";
-import { ManualClock, settled } from "../../../../support/manual-clock.ts";
+import { fakeAccess, fakeAccount } from "../../../../support/servers/dashboard-server.ts";
+import { ManualClock, settled } from "../../../../support/time/manual-clock.ts";
 
 function setUp(t: TestContext) {
   const sent: ServerMessage[] = [];

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { brotliDecompressSync, gunzipSync } from "node:zlib";
 import { ANONYMOUS_LIMITS, Connections } from "../../../../../deploy/dashboard/server/http/connections.ts";
 import { Origins } from "../../../../../deploy/dashboard/server/http/origins.ts";
-import { PAGE, fakeAccess, openTestServer } from "../../../../support/dashboard-server.ts";
+import { PAGE, fakeAccess, openTestServer } from "../../../../support/servers/dashboard-server.ts";
 
 const UPGRADE = {
   connection: "upgrade",

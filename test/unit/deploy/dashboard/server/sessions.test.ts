@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Access } from "../../../../../deploy/dashboard/server/access.ts";
 import { SESSION_LIMITS, Sessions, type SignIn } from "../../../../../deploy/dashboard/server/sessions.ts";
-import { fakeAccess, fakeAccount } from "../../../../support/dashboard-server.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { fakeAccess, fakeAccount } from "../../../../support/servers/dashboard-server.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { HEARTBEAT_MS, MAX_MESSAGE_BYTES, type PageMessage } from "../../../../../deploy/dashboard/api/protocol.ts";
 import { SESSION_LIFETIME_MS } from "../../../../../deploy/dashboard/server/sessions.ts";
 import { SOCKET_LIMITS } from "../../../../../deploy/dashboard/server/http/socket.ts";
-import { fakeAccess, openTestServer } from "../../../../support/dashboard-server.ts";
+import { fakeAccess, openTestServer } from "../../../../support/servers/dashboard-server.ts";
 
 const VIEW = { type: "view", id: 1, name: "status", params: {} } as const satisfies PageMessage;
 const CLOSE = { dropped: 1006, policy: 1008, tooLarge: 1009 } as const;

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
-import { readInput } from "../../../../../deploy/cli/small-files.ts";
+import { readInput } from "../../../../../deploy/client/small-files.ts";
 import { diskFiles } from "../../../../../deploy/cli/stack/disk.ts";
 import { printedWeb, web } from "./support/project.ts";
 

@@ -7,7 +7,7 @@ import { createMessage } from "../../../../../deploy/docker/compose/stack/scope.
 import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { PREDEFINED_NETWORKS } from "../../../../../proto/model/network/driver.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { type Case, casesOf, testEachCase } from "./support/suite.ts";
 
 const DATA = Buffer.from("made up");

@@ -7,7 +7,7 @@ import { Ajv } from "ajv";
 import { parse } from "yaml";
 import { EXTENSION_SETTINGS } from "../../../../../deploy/docker/compose/schema/x-tsswarm.ts";
 import { SAMPLES } from "../../../../parity/support/service-samples.ts";
-import { xTsswarmSchema } from "../../../../support/x-tsswarm-schema.ts";
+import { xTsswarmSchema } from "../../../../support/docs/x-tsswarm-schema.ts";
 import { projectOf, web } from "./support/project.ts";
 
 const FILE = new URL("../../../../../docs/reference/x-tsswarm.schema.json", import.meta.url);

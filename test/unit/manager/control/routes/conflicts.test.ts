@@ -6,8 +6,8 @@ import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
 import { UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import { parseDashboardRoute } from "../../../../../proto/model/routes/text.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { RouteCluster } from "../../../../support/route-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";
 
 test("a host and path belong to one service, until it gives them up or is removed", async () => {
   const cluster = new RouteCluster();

@@ -11,9 +11,9 @@ import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { AutoscalePolicy, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { RouteCluster } from "../../../../support/route-cluster.ts";
-import { runCommand } from "../../../../support/run-command.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 
 test("absent settings are kept, empty ones are removed, and a rollback restores either", async () => {

@@ -10,9 +10,9 @@ import { type RouteList, RouterConfig } from "../../../../../proto/gen/route-spe
 import { Deployment_State as State, type StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { routesOf } from "../../../../../proto/model/routes/routes.ts";
 import { parseRoute } from "../../../../../proto/model/routes/text.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { passwordFile } from "../../../../support/password-file.ts";
-import { RouteCluster, certificateFor } from "../../../../support/route-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { passwordFile } from "../../../../support/fixtures/password-file.ts";
+import { RouteCluster, certificateFor } from "../../../../support/clusters/route-cluster.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 
 function site({

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { ListRoutesResponse } from "../../../../../proto/gen/routes.ts";
 import type { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { RouteCluster, certificateFor } from "../../../../support/route-cluster.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { RouteCluster, certificateFor } from "../../../../support/clusters/route-cluster.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 
 const { COMPLETE, ROLLED_BACK } = DeploymentState;

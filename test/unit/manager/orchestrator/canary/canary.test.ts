@@ -14,10 +14,10 @@ import { FileReference, FileSpec } from "../../../../../proto/gen/specs.ts";
 import { updateFailed } from "../../../../../proto/model/monitoring/conditions.ts";
 import { canaryShare } from "../../../../../proto/model/routes/canary.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { route } from "../../../../support/routing-cluster.ts";
-import { type Change, image, replicas, withTask } from "../../../../support/update-cluster.ts";
+import { CanaryCluster, mounting, routed } from "../../../../support/clusters/canary-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { route } from "../../../../support/clusters/routing-cluster.ts";
+import { type Change, image, replicas, withTask } from "../../../../support/clusters/update-cluster.ts";
 
 async function running(...changes: readonly Change[]): Promise<CanaryCluster> {
   const cluster = new CanaryCluster();

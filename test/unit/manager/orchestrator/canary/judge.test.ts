@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Traffic, judge } from "../../../../../manager/orchestrator/canary/judge.ts";
-import { HEALTHY, simulateReleases } from "../../../../support/canary-simulation.ts";
+import { HEALTHY, simulateReleases } from "../../../../support/clusters/canary-simulation.ts";
 
 function traffic(requests: number, { errors = 0, bucket = 1 } = {}): Traffic {
   return { requests, errors, latencyCounts: [...Array.from({ length: bucket }, () => 0), requests] };

@@ -14,10 +14,10 @@ import {
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { isCompleted, isPaused } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
+import { CanaryCluster, mounting, routed } from "../../../../support/clusters/canary-cluster.ts";
 import { fc } from "../../../../support/fast-check.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { replicas, updating, withTask } from "../../../../support/update-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { replicas, updating, withTask } from "../../../../support/clusters/update-cluster.ts";
 
 const OLD = "good:1";
 const KINDS = ["crash", "drain", "scale", "leader", "pause", "resume", "promote", "rollback", "serve", "run"] as const;

@@ -12,7 +12,7 @@ import {
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { logFields } from "../../../../../proto/model/task/log-driver.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BANK, Bench, type Fields, SHOP, assertDenied, service } from "./support/bench.ts";
 
 const mount = (fields: Fields): NormalizedServiceSpec => service({ mounts: [{ target: "/data", ...fields }] });

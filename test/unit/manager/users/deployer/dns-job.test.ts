@@ -2,8 +2,8 @@
 
 import { test } from "node:test";
 import { AcmeConfig } from "../../../../../proto/gen/route-specs.ts";
-import { addCluster } from "../../../../support/cluster-state.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { addCluster } from "../../../../support/manager/cluster-state.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, service } from "./support/bench.ts";
 

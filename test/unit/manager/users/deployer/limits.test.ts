@@ -8,8 +8,8 @@ import { CronSchedule_Concurrency, NodeRole, UpdateConfig_Order } from "../../..
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { routed } from "../../../../support/canary-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { routed } from "../../../../support/clusters/canary-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { Bench, type Fields, assertDenied, replicas, service } from "./support/bench.ts";
 
 const MIB = 1_048_576;

@@ -7,7 +7,7 @@ import { FileSpec, Mount_Type, NetworkSpec } from "../../../../../proto/gen/spec
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { Bench, SHOP, assertDenied, replicas, service } from "./support/bench.ts";
 
 const LOOP = "{{range 9}}x{{end}}";

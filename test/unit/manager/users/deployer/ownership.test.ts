@@ -8,7 +8,7 @@ import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileSpec, Mount_Type, NetworkSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
 import { levelForTask } from "../../../../../proto/model/features.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BANK, Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "./support/bench.ts";
 
 const kind = FileKind.SECRET;

@@ -8,9 +8,9 @@ import { FileSpec } from "../../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { parseRoute, printRoute } from "../../../../../proto/model/routes/text.ts";
 import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { passwordFile } from "../../../../support/password-file.ts";
-import { certificateFor } from "../../../../support/route-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { passwordFile } from "../../../../support/fixtures/password-file.ts";
+import { certificateFor } from "../../../../support/clusters/route-cluster.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { BANK, Bench, SHOP, assertDenied, service } from "./support/bench.ts";
 

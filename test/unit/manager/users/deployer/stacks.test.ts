@@ -6,7 +6,7 @@ import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileSpec } from "../../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { BANK, Bench, HOST_BIND, assertDenied, service } from "./support/bench.ts";
 

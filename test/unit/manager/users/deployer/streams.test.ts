@@ -8,8 +8,8 @@ import { NodeRole } from "../../../../../proto/gen/specs.ts";
 import { Capsule, ExecOpen, type StreamFrame, type StreamOpen } from "../../../../../proto/gen/streams.ts";
 import { offerCapsule } from "../../../../../proto/model/monitoring/capsules.ts";
 import { lineRecord, lineSeries, listingRecord, listingSeries } from "../../../../../proto/model/redis/logs.ts";
-import { MemorySink } from "../../../../support/memory-sink.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { MemorySink } from "../../../../support/agent/memory-sink.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { Bench, HOST_BIND, assertDenied, service } from "./support/bench.ts";
 
 /** Returns the names of the services whose tasks were contacted. */

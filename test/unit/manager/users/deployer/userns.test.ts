@@ -6,7 +6,7 @@ import { FileKind } from "../../../../../proto/gen/files.ts";
 import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, replicas, service } from "./support/bench.ts";
 

@@ -10,7 +10,7 @@ import { CredentialState } from "../../../../../proto/model/image/registry-crede
 import { normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { loginOf, testClient } from "../../../../support/registry/client.ts";
 import { sampleIndex } from "../../../../support/registry/sample-image.ts";
 import { BANK, type Fields, assertDenied, replicas, service } from "../deployer/support/bench.ts";

@@ -8,10 +8,10 @@ import { BackupRepository, BackupSchedule } from "../../../../../proto/gen/backu
 import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { LOCAL, clientOf } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, service } from "../../users/deployer/support/bench.ts";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import type { DaemonClient } from "../../../../../deploy/cli/client/client.ts";
+import type { DaemonClient } from "../../../../../deploy/client/client.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
@@ -12,11 +12,11 @@ import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { backupScheduleEnded } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import { STACK_LABEL, withMeta } from "../../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { StackCluster } from "../../../../support/stack-cluster.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 import { shop } from "../../../deploy/docker/compose/support/project.ts";
 import { database, reportData, schedule } from "./support/series.ts";
 

@@ -13,8 +13,8 @@ import { VERSION } from "../../../../../proto/model/levels.ts";
 import { damageMark } from "../../../../../proto/model/volume/damage.ts";
 import { REPOSITORY_BUSY } from "../../../../../proto/model/volume/repository.ts";
 import { backupFailed } from "../../../../../proto/model/monitoring/volume-conditions.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;

@@ -9,9 +9,9 @@ import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 
 const HOUR_MS = 3_600_000;
 const HOURLY = "backup data --schedule @hourly";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
 import { VolumeRestore_Phase } from "../../../../../proto/gen/backups.ts";
-import { replicated } from "../../../../support/epoch-cluster.ts";
+import { replicated } from "../../../../support/clusters/epoch-cluster.ts";
 import { database, passHours, schedule, whileStopped } from "./support/series.ts";
 
 test("a restore is not installed before the node with the newer copy has confirmed that nothing uses it", async (t) => {

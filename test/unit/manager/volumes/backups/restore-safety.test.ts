@@ -13,9 +13,9 @@ import { NodeSpec_Availability } from "../../../../../proto/gen/specs.ts";
 import { VolumeJobStatus_State as State } from "../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { replicated } from "../../../../support/epoch-cluster.ts";
-import { type SpecOptions, local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { replicated } from "../../../../support/clusters/epoch-cluster.ts";
+import { type SpecOptions, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 async function open(t: TestContext): Promise<BackupCluster> {
   const cluster = await BackupCluster.open(t);

@@ -19,8 +19,8 @@ import { VERSION } from "../../../../../proto/model/levels.ts";
 import { normalizeRegistryCredential } from "../../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

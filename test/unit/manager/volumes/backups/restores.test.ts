@@ -5,8 +5,8 @@ import { type TestContext, test } from "node:test";
 import { endBackupWork } from "../../../../../manager/backup/restore.ts";
 import { NodeStatus_State, RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { RestoreWork } from "../../../../../proto/gen/volume-jobs.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 /** Service db runs on node a with volume data, which has one backup. */
 async function backedUp(t: TestContext): Promise<BackupCluster> {

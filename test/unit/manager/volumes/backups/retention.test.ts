@@ -8,7 +8,7 @@ import type { BackupRetention } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupState, ScheduleState } from "../../../../../proto/gen/backups.ts";
 import { FEATURES, features } from "../../../../../proto/model/features.ts";
 import type { StoredBackup } from "../../../../../proto/model/volume/repository.ts";
-import type { BackupCluster } from "../../../../support/backup-cluster.ts";
+import type { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { database, hoursOf, passHours, reschedule, schedule, whileStopped } from "./support/series.ts";
 
 const HOURLY = schedule("@hourly", { last: 1 });

@@ -12,8 +12,8 @@ import { VolumeMove, VolumeMove_Phase } from "../../../../../proto/gen/volume-mo
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { backupHealthOf, nextAttemptAtMs } from "../../../../../proto/model/volume/backup-health.ts";
 import { REPOSITORY_BUSY } from "../../../../../proto/model/volume/repository.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { type SpecOptions, local } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { type SpecOptions, local } from "../../../../support/clusters/volume-cluster.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;

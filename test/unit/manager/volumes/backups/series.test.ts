@@ -7,12 +7,12 @@ import { CHECKS } from "../../../../../manager/alerts/detect.ts";
 import { chooseBackup, requireChosen } from "../../../../../manager/control/backups/choose.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { originOf, restoredOrigin, withNewOrigin } from "../../../../../manager/volumes/origin.ts";
-import type { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { replicated } from "../../../../support/epoch-cluster.ts";
-import { COMPLETE, MoveCluster } from "../../../../support/move-cluster.ts";
-import { LOCAL, clientOf } from "../../../../support/network-control.ts";
-import { runCommand } from "../../../../support/run-command.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+import type { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { replicated } from "../../../../support/clusters/epoch-cluster.ts";
+import { COMPLETE, MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 import {
   EMPTY_STARTS,
   database,

@@ -9,9 +9,9 @@ import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts"
 import { BackupRepository } from "../../../../../proto/gen/backup-specs.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { LOCAL, clientOf } from "../../../../support/network-control.ts";
-import { type CommandOutcome, runCommand } from "../../../../support/run-command.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { LOCAL, clientOf } from "../../../../support/clusters/network-control.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
 
 const KEY = ["BEGIN", "END"].map((edge) => `-----${edge} PRIVATE KEY-----`).join("\nprivatepart\n");
 const HOST_KEY = `ssh-ed25519 AAAA${"b".repeat(64)}`;

@@ -6,8 +6,8 @@ import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { NodeSpec_Availability } from "../../../../../proto/gen/specs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const MINUTE_MS = 60_000;
 const PLAIN = BackupSchedule.create({ volume: "data", destination: "disk", cron: "* * * * *" });

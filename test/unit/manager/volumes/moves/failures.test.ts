@@ -24,8 +24,8 @@ import {
   MoveCluster,
   STARTING,
   STOPPING,
-} from "../../../../support/move-cluster.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+} from "../../../../support/clusters/move-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN } = NodeSpec_Availability;
 const DATA = local("data");

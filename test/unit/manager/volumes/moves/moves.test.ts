@@ -11,7 +11,7 @@ import { NodeSpec_Availability, Resources, VolumePolicy } from "../../../../../p
 import { isCompleted } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../../../proto/model/volume/move.ts";
-import { ManualClock } from "../../../../support/manual-clock.ts";
+import { ManualClock } from "../../../../support/time/manual-clock.ts";
 import {
   COMPLETE,
   COPYING,
@@ -20,9 +20,9 @@ import {
   PREPARING,
   STARTING,
   STOPPING,
-} from "../../../../support/move-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+} from "../../../../support/clusters/move-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const DATA = local("data");
 const JOB = {

@@ -10,8 +10,8 @@ import {
   MoveCluster,
   STARTING,
   STOPPING,
-} from "../../../../support/move-cluster.ts";
-import { local } from "../../../../support/volume-cluster.ts";
+} from "../../../../support/clusters/move-cluster.ts";
+import { local } from "../../../../support/clusters/volume-cluster.ts";
 
 function started(names: readonly string[]): MoveCluster {
   const cluster = new MoveCluster();

@@ -7,8 +7,8 @@ import { type Random, seededRandom } from "../../../../../proto/base/random.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { isMoveActive, isPlaceholder } from "../../../../../proto/model/volume/move.ts";
-import { MoveCluster } from "../../../../support/move-cluster.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 import { numberInEnv } from "../../../../support/whole-number.ts";
 
 const SEEDS = numberInEnv("TSSWARM_MOVE_SEEDS") ?? 12;

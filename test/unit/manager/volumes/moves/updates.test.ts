@@ -8,8 +8,15 @@ import { addRevision } from "../../../../../manager/store/revisions.ts";
 import { NodeSpec_Availability, UpdateConfig_FailureAction, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { isCompleted, isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { COMPLETE, COPYING, FAILED, FINISHING, MoveCluster, STOPPING } from "../../../../support/move-cluster.ts";
-import { local, specOf } from "../../../../support/volume-cluster.ts";
+import {
+  COMPLETE,
+  COPYING,
+  FAILED,
+  FINISHING,
+  MoveCluster,
+  STOPPING,
+} from "../../../../support/clusters/move-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const DATA = local("data");
 const IMAGES = ["db:1", "db:2"];

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { useVolume } from "../../../../../manager/control/volumes/use.ts";
 import { homeWarnings } from "../../../../../manager/volumes/warnings.ts";
 import { VolumePolicy } from "../../../../../proto/gen/specs.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { MoveCluster } from "../../../../support/move-cluster.ts";
-import { VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { VolumeCluster, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const DATA = local("data");
 const ON_A = { constraints: ["node.id==a"] };

@@ -12,9 +12,9 @@ import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { Mount } from "../../../../../proto/gen/specs.ts";
 import { LEFT_MESSAGE } from "../../../../../proto/model/monitoring/conditions.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { EpochCluster, replicated } from "../../../../support/epoch-cluster.ts";
+import { EpochCluster, replicated } from "../../../../support/clusters/epoch-cluster.ts";
 import { fc } from "../../../../support/fast-check.ts";
-import { VolumeCluster, local } from "../../../../support/volume-cluster.ts";
+import { VolumeCluster, local } from "../../../../support/clusters/volume-cluster.ts";
 
 const NODES = ["a", "b", "c"];
 const MOUNTS = { plain: local("data"), sized: replicated("data", { replicas: "1" }), replicated: replicated("data") };

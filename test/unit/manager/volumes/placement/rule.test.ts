@@ -9,12 +9,12 @@ import { NodeRole, NodeSpec_Availability, TaskSpec } from "../../../../../proto/
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import type { NormalizedNode, NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { EpochCluster, replicated } from "../../../../support/epoch-cluster.ts";
-import { MoveCluster } from "../../../../support/move-cluster.ts";
-import { LOCAL } from "../../../../support/network-control.ts";
-import { withWireGuard } from "../../../../support/tunnel-nodes.ts";
-import { type VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { EpochCluster, replicated } from "../../../../support/clusters/epoch-cluster.ts";
+import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { withWireGuard } from "../../../../support/fixtures/tunnel-nodes.ts";
+import { type VolumeCluster, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const NOT_C = { constraints: ["node.id!=c"] };
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;

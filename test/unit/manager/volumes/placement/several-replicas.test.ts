@@ -12,10 +12,10 @@ import { ServiceSpec, UpdateConfig_Order, VolumePolicy } from "../../../../../pr
 import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { BackupCluster } from "../../../../support/backup-cluster.ts";
-import { CanaryCluster, mounting, routed } from "../../../../support/canary-cluster.ts";
-import { replicas } from "../../../../support/update-cluster.ts";
-import { type SpecOptions, VolumeCluster, local, specOf } from "../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
+import { CanaryCluster, mounting, routed } from "../../../../support/clusters/canary-cluster.ts";
+import { replicas } from "../../../../support/clusters/update-cluster.ts";
+import { type SpecOptions, VolumeCluster, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const DATA = local("data");
 const { autoscale } = ServiceSpec.create({ autoscale: { min: 1, max: 3 } });

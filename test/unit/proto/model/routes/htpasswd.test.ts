@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseHtpasswd } from "../../../../../proto/model/routes/htpasswd.ts";
-import { USERS } from "../../../../support/htpasswd.ts";
+import { USERS } from "../../../../support/fixtures/htpasswd.ts";
 
 test("a file may have a byte order mark, CRLF, blank lines and comments", () => {
   const users = new Map([USERS.md5, USERS.bcrypt, USERS.sha512].map((line) => line.split(":") as [string, string]));

@@ -18,8 +18,8 @@ import { STACK_LABEL } from "../../../../../../proto/model/service/stack.ts";
 import { type NormalizedUser, normalizeUser } from "../../../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../../proto/rpc/stack-messages.ts";
-import { LOCAL, make } from "../../../../../support/network-control.ts";
-import { StackCluster } from "../../../../../support/stack-cluster.ts";
+import { LOCAL, make } from "../../../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
 
 /** Any subset of a message's fields, at any depth. */
 export type Fields = Readonly<Record<string, unknown>>;

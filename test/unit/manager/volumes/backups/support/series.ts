@@ -7,9 +7,9 @@ import { BackupRetention, BackupSchedule } from "../../../../../../proto/gen/bac
 import { UpdateServiceRequest } from "../../../../../../proto/gen/control.ts";
 import { type Mount, VolumePolicy } from "../../../../../../proto/gen/specs.ts";
 import { VolumeReport } from "../../../../../../proto/gen/volumes.ts";
-import { BackupCluster } from "../../../../../support/backup-cluster.ts";
-import { LOCAL } from "../../../../../support/network-control.ts";
-import { local } from "../../../../../support/volume-cluster.ts";
+import { BackupCluster } from "../../../../../support/clusters/backup-cluster.ts";
+import { LOCAL } from "../../../../../support/clusters/network-control.ts";
+import { local } from "../../../../../support/clusters/volume-cluster.ts";
 
 export const HOUR_MS = 3_600_000;
 

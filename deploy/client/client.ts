@@ -1,0 +1,48 @@
+// The typed client of a daemon. Commands call its methods, and it alone decides whether a call uses gRPC or HTTP. Each part is loaded on
+// first use, so that a command pays only for what it calls.
+
+import type { DaemonArguments } from "../../proto/base/daemon-arguments.ts";
+import type { BuildClient } from "./api/builds.ts";
+import type { ContainerClient } from "./api/containers.ts";
+import type { Hijacked } from "./transport/hijacked.ts";
+import type { NetworkClient } from "./api/networks.ts";
+import type { SystemClient } from "./api/system.ts";
+import { type Transports, isRemote } from "./transport/transports.ts";
+
+export interface DaemonClient extends Pick<Transports, "local" | "control"> {
+  readonly containers: () => Promise<ContainerClient>;
+  readonly networks: () => Promise<NetworkClient>;
+  readonly builds: () => Promise<BuildClient>;
+  readonly system: () => Promise<SystemClient>;
+  /** Opens a raw connection to Docker's API. */
+  readonly dial: () => Promise<Hijacked>;
+  /** The client of another node, through this daemon. Absent if --node has already selected one. */
+  readonly onNode?: (ref: string) => DaemonClient;
+  readonly isRemote: () => Promise<boolean>;
+  /** Whether the caller is a viewer or deployer, whose attempts to use node-level objects are denied and audited. */
+  readonly isLimitedUser: () => Promise<boolean>;
+  /** How the daemon was last started. Undefined if it is remote or has not run since the host booted. */
+  readonly daemonArguments: () => Promise<DaemonArguments | undefined>;
+}
+
+export function createDaemonClient(transports: Transports): DaemonClient {
+  const { control, http, local, socketPath } = transports;
+  return {
+    local,
+    control,
+    containers: async () => new (await import("./api/containers.ts")).ContainerClient(await http()),
+    networks: async () => new (await import("./api/networks.ts")).NetworkClient(transports),
+    builds: async () => new (await import("./api/builds.ts")).BuildClient(await http()),
+    system: async () => new (await import("./api/system.ts")).SystemClient(transports),
+    dial: async () => (await import("./transport/hijacked.ts")).hijacked(await (await http()).dial()),
+    isRemote: () => isRemote(transports),
+    isLimitedUser: async () =>
+      (await transports.mayBeUser?.()) === true &&
+      (await import("./transport/remote/role.ts")).isLimitedUser(transports),
+    daemonArguments: async () => {
+      const path = await socketPath?.();
+      if (path === undefined) return undefined;
+      return (await import("../../proto/base/daemon-arguments.ts")).readDaemonArguments(path);
+    },
+  };
+}

@@ -1,0 +1,22 @@
+// Finds the HTTP API of the daemon that -H or TSSWARM_HOST names.
+
+import { accessSync } from "node:fs";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { apiSocketOf } from "../../../proto/base/socket-links.ts";
+import { cannotConnect } from "../errors.ts";
+import { HttpTransport } from "./http.ts";
+
+/** Throws Unavailable. */
+export function openHttpTransport(socket: string, signal: AbortSignal): HttpTransport {
+  const path = apiSocketOf(socket);
+  if (path !== undefined) return new HttpTransport(path, signal);
+  try {
+    accessSync(socket);
+  } catch (error) {
+    throw cannotConnect(socket, error);
+  }
+  throw new SwarmError(
+    "Unavailable",
+    `unix://${socket} does not serve standalone containers: a tsswarm daemon of version 0.2.0 or later is required`,
+  );
+}

@@ -1,0 +1,35 @@
+// Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
+// measure.
+
+import { type AgentComponents, containerUsage, volumeMessage } from "../../../agent/index.ts";
+import { DiskUsageResponse, ImageUsage } from "../../../proto/gen/local.ts";
+import { batchesOf } from "../../../proto/rpc/pages.ts";
+
+export async function* diskUsage(
+  { engine, executor, images, logs, volumes }: AgentComponents,
+  signal: AbortSignal,
+): AsyncGenerator<DiskUsageResponse> {
+  const usage = await images.usage();
+  const { reclaimableBytes, sizeBytes } = usage;
+  yield DiskUsageResponse.create({ imagesBytes: sizeBytes, imagesReclaimableBytes: reclaimableBytes });
+  const byId = new Map(usage.images.map((image) => [image.id, image]));
+  const all = (await images.list()).map((image) => {
+    const { sharedBytes = 0, sizeBytes: size = 0 } = byId.get(image.id) ?? {};
+    return { image, sizeBytes: size, sharedBytes };
+  });
+  const empty = DiskUsageResponse.create();
+  for (const page of batchesOf(all, ImageUsage)) yield { ...empty, images: page };
+  for await (const container of executor.usage(signal)) yield { ...empty, containers: [container] };
+  for (const view of engine.list().map((container) => container.view())) {
+    if (view.owner === "task") continue;
+    const container = await containerUsage(
+      { ...view, logDir: logs.dirOf(view.id), spec: view.config.container, isRunning: view.state.pid !== 0 },
+      signal,
+    );
+    yield { ...empty, containers: [container] };
+  }
+  for (const volume of volumes.list()) {
+    const size = await volumes.sizeBytes(volume, signal);
+    yield { ...empty, volumes: [{ volume: volumeMessage(volume), sizeBytes: size }] };
+  }
+}

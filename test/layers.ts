@@ -1,0 +1,342 @@
+// Which directory may import which files and packages. tidy.test.ts enforces this table.
+
+interface Layer {
+  readonly name: string;
+  /** The layer's files. A file belongs to the first layer that matches. */
+  readonly files: RegExp;
+  /** The project files that it may import, besides its own. */
+  readonly may: RegExp;
+  /** The packages and node: modules that it may import. */
+  readonly packages: RegExp;
+  /** Code that must not occur, with the reason. */
+  readonly forbidden?: readonly { readonly code: RegExp; readonly because: string }[];
+}
+
+const ANY = /./;
+const NONE = /^$/;
+const CLOCK = {
+  code: /\bDate\.now\(|\bnew Date\(\)|\bset(?:Timeout|Interval|Immediate)\(/,
+  because: "inject a clock (proto/base/clock.ts), so that the simulator can control time",
+};
+const RANDOM = {
+  code: /\bMath\.random\(|\brandomBytes\(|\brandomUUID\(/,
+  because: "inject randomness (proto/base/random.ts), so that a seed replays a run",
+};
+const WAITING = {
+  code: /\basync(?:\s*[(*]|\s+[#\w$]+)|\bawait\b|\bPromise\b/,
+  because: "this layer must be synchronous",
+};
+const MARKUP = {
+  code: /innerHTML|outerHTML|insertAdjacentHTML/i,
+  because: "names, labels and logs must stay text",
+};
+const PURE = [CLOCK, RANDOM, WAITING];
+
+const LAYERS: readonly Layer[] = [
+  { name: "proto/gen", files: /^proto\/gen\//, may: /^proto\/gen\//, packages: ANY },
+  { name: "proto/base", files: /^proto\/base\//, may: NONE, packages: /^node:/ },
+  { name: "proto/parse", files: /^proto\/parse\//, may: /^proto\/base\//, packages: NONE, forbidden: PURE },
+  {
+    name: "proto/model",
+    files: /^proto\/model\//,
+    may: /^proto\/(gen|base|parse)\//,
+    packages: NONE,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "proto/fields",
+    files: /^proto\/fields\//,
+    may: /^proto\/(gen|model|base|parse)\//,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "proto/rpc",
+    files: /^proto\/rpc\//,
+    may: /^proto\//,
+    packages: /^(@grpc\/grpc-js|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "proto/buildkit",
+    files: /^proto\/buildkit\//,
+    may: /^proto\/(gen|base)\//,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  { name: "native", files: /^native\//, may: /^proto\/base\//, packages: /^(koffi|node:)/, forbidden: [RANDOM] },
+  { name: "manager/raft (raft-ts)", files: /^manager\/raft\//, may: NONE, packages: NONE, forbidden: PURE },
+  {
+    name: "manager/replication",
+    files: /^manager\/replication\//,
+    may: /^(proto\/|manager\/store\/proposer\.ts$)/,
+    packages: /^(raft-ts$|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "manager/store",
+    files: /^manager\/store\//,
+    may: /^proto\//,
+    packages: /^@bufbuild\/protobuf\/wire$/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "manager/pass.ts and wake-times.ts",
+    files: /^manager\/(pass|wake-times)\.ts$/,
+    may: /^(manager\/store\/|proto\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "manager/placement",
+    files: /^manager\/placement\//,
+    may: /^(manager\/store\/|proto\/(model|parse|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "manager/volumes",
+    files: /^manager\/volumes\//,
+    may: /^(manager\/(store|placement)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "manager/rebalance",
+    files: /^manager\/rebalance\//,
+    may: /^(manager\/(store|placement|volumes)\/|proto\/(model|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "manager/addresses",
+    files: /^manager\/addresses\//,
+    may: /^(manager\/store\/|proto\/(model|parse|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  ...["orchestrator", "allocator", "autoscale", "scheduler"].map((name) => ({
+    name: `manager/${name}`,
+    files: new RegExp(`^manager/${name}/`),
+    may: /^(manager\/(store|placement|rebalance|addresses|volumes)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  })),
+  {
+    name: "manager/stacks",
+    files: /^manager\/stacks\//,
+    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "manager/control",
+    files: /^manager\/control\//,
+    may: /^(manager\/(certificates|store|placement|rebalance|routing|addresses|volumes)\/|proto\/)/,
+    packages: /^node:net$/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  ...["dispatcher", "logs"].map((name) => ({
+    name: `manager/${name}`,
+    files: new RegExp(`^manager/${name}/`),
+    may: /^(manager\/(store|volumes|routing)\/|proto\/)/,
+    packages: /^node:net$/,
+    forbidden: [CLOCK, RANDOM],
+  })),
+  {
+    name: "the ACME client",
+    files: /^manager\/certificates\/acme-client\.ts$/,
+    may: /^(manager\/(ca|certificates)\/|proto\/)/,
+    packages: /^acme-client$/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "manager/ca",
+    files: /^manager\/ca\//,
+    may: /^(manager\/store\/|proto\/)/,
+    packages: /^(@peculiar\/x509|reflect-metadata|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  { name: "manager", files: /^manager\//, may: /^(manager|proto)\//, packages: /^node:/, forbidden: [CLOCK, RANDOM] },
+  { name: "agent/exec", files: /^agent\/exec\//, may: /^proto\//, packages: NONE, forbidden: [CLOCK, RANDOM] },
+  ...["image", "volume"].map((name) => ({
+    name: `agent/${name}`,
+    files: new RegExp(`^agent/${name}/`),
+    may: /^(proto\/|native\/index\.ts$)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  })),
+  {
+    name: "agent/redis",
+    files: /^agent\/redis\//,
+    may: /^proto\//,
+    packages: /^(ioredis|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/network",
+    files: /^agent\/network\//,
+    may: /^(proto\/|native\/index\.ts$)/,
+    packages: /^(dns-packet|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/router/logins",
+    files: /^agent\/router\/logins\//,
+    may: /^(agent\/router\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/router/process",
+    files: /^agent\/router\/process\//,
+    may: /^(agent\/router\/types\.ts$|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/container",
+    files: /^agent\/container\//,
+    may: /^(agent\/(image|network|volume)\/|native\/index\.ts$|proto\/)/,
+    packages: /^(yaml$|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/stats/history",
+    files: /^agent\/stats\/history\//,
+    may: /^(agent\/stats\/types\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/stats",
+    files: /^agent\/stats\//,
+    may: /^(agent\/(container|engine|network)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/builder",
+    files: /^agent\/builder\//,
+    may: /^(agent\/(container|engine|image|network|volume)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/engine",
+    files: /^agent\/engine\//,
+    may: /^(agent\/(container|image|network|volume)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/task",
+    files: /^agent\/task\//,
+    may: /^(agent\/(container|engine|exec|image|network)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "agent/open.ts and agent/dns-stand-in.ts",
+    files: /^agent\/(open|dns-stand-in)\.ts$/,
+    may: /^(agent\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  { name: "agent/index.ts", files: /^agent\/index\.ts$/, may: /^agent\//, packages: NONE },
+  {
+    name: "agent",
+    files: /^agent\//,
+    may: /^(agent\/(exec|router\/logins)\/|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "deploy/docker/json",
+    files: /^deploy\/docker\/json\//,
+    may: /^proto\/(gen|model|base|parse|fields)\//,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
+    name: "deploy/docker/compose",
+    files: /^deploy\/docker\/compose\//,
+    may: /^proto\/(gen|model|base|parse|fields)\//,
+    packages: /^(yaml|node:path|node:net)$/,
+    forbidden: PURE,
+  },
+  {
+    name: "deploy/docker/credentials",
+    files: /^deploy\/docker\/credentials\//,
+    may: /^proto\/(base|gen)\//,
+    packages: /^node:/,
+  },
+  {
+    name: "deploy/client",
+    files: /^deploy\/client\//,
+    may: /^(proto\/|deploy\/(docker\/|version))/,
+    packages: /^node:/,
+  },
+  {
+    name: "deploy/cli/container/copy",
+    files: /^deploy\/cli\/container\/copy\//,
+    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|client)\/)/,
+    packages: /^(commander|node:)/,
+  },
+  {
+    name: "deploy/lab, deploy/cli/doctor and the demo image",
+    files: /^deploy\/(lab|cli\/(lab|doctor)|packaging\/demo-image)\//,
+    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|client|version|config-file|packaging\/sbom))/,
+    packages: /^(node:|commander)/,
+  },
+  {
+    name: "deploy/dashboard/api",
+    files: /^deploy\/dashboard\/api\//,
+    may: /^proto\/base\/errors\.ts$/,
+    packages: NONE,
+  },
+  {
+    name: "deploy/dashboard/web",
+    files: /^deploy\/dashboard\/web\//,
+    may: /^(deploy\/dashboard\/api\/|proto\/(base\/(errors|units)|model\/routes\/latency)\.ts$)/,
+    packages: /^(preact|uplot|@xterm\/)/,
+    forbidden: [MARKUP],
+  },
+  {
+    name: "deploy/dashboard/server",
+    files: /^deploy\/dashboard\//,
+    may: /^(proto\/|deploy\/(cli|client|docker|version|dashboard\/api)\b)/,
+    packages: /^(ws$|commander|node:)/,
+  },
+  {
+    name: "deploy/cli/dashboard",
+    files: /^deploy\/cli\/dashboard\//,
+    may: /^(proto\/|deploy\/(cli|client|lab|dashboard\/server)\/)/,
+    packages: /^(commander|node:)/,
+  },
+  {
+    name: "deploy/cli",
+    files: /^deploy\/cli\//,
+    may: /^(proto\/|deploy\/(cli|client|lab|packaging\/demo-image|version|docker)\b)/,
+    packages: /^(commander|node:)/,
+  },
+  {
+    name: "deploy/daemon/http",
+    files: /^deploy\/daemon\/http\/(?!listeners\/)/,
+    may: /^(deploy\/daemon\/access\/|proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/(json|credentials)\/|daemon\/(services\/|settings\/options\.ts$)))/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
+    name: "deploy/daemon",
+    files: /^deploy\/daemon\//,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/|dashboard\/team\/messages\.ts$))/,
+    packages: /^(node:|commander)/,
+  },
+  { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },
+  { name: "test", files: /^test\//, may: ANY, packages: ANY },
+];
+
+export function layerOf(path: string): Layer | undefined {
+  return LAYERS.find((layer) => layer.files.test(path));
+}
