@@ -8,11 +8,10 @@ import type { PlanServiceResponse } from "../../proto/gen/control.ts";
 import type { PlannedStep } from "../../proto/gen/stacks.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import type { Files } from "../docker/compose/read-context.ts";
-import type { DaemonClient } from "../client/client.ts";
+import type { OperationClient } from "../client/operation.ts";
 import type { Target } from "../client/contexts/selection.ts";
 
-export interface Context extends DaemonClient {
-  readonly signal: AbortSignal;
+export interface Context extends OperationClient {
   /** Passes subsequent signals to `handler` instead of ending the command. */
   takeSignals(handler: (name: string) => void): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
@@ -21,8 +20,6 @@ export interface Context extends DaemonClient {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The global flags, for a command that opens clients of its own. */
   readonly target?: Target;
-  /** Unix time in milliseconds. */
-  now(): number;
   /** Sets the exit status without ending the command. */
   exit(code: number): void;
   /** Set when the dashboard runs the command for a page, which has no claim to this host's files or process. */

@@ -1,6 +1,8 @@
 // SwarmError, the one error type that crosses module boundaries. An operational error has a code from a fixed list and
 // a message that the user can act on. Programming errors are assertions (assert.ts) and are never caught.
 
+import { type Reason, type ReasonCode, isReason } from "./reason.ts";
+
 /** proto/rpc/status.ts maps each code to a gRPC status, an HTTP status and a CLI exit code. */
 export type ErrorCode =
   | "InvalidArgument"
@@ -19,6 +21,8 @@ export type ErrorCode =
 
 export interface SwarmErrorOptions {
   readonly cause?: unknown;
+  /** Set if a caller must tell this error from others with the same code. It is sent with the error. */
+  readonly reason?: Reason | undefined;
   /** Machine-readable metadata. The message must make sense without it. */
   readonly details?: Readonly<Record<string, string>>;
 }
@@ -27,11 +31,13 @@ export interface SwarmErrorOptions {
 export class SwarmError extends Error {
   override readonly name = "SwarmError";
   readonly code: ErrorCode;
+  readonly reason: Reason | undefined;
   readonly details: Readonly<Record<string, string>>;
 
   constructor(code: ErrorCode, message: string, options: SwarmErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
+    this.reason = options.reason;
     this.details = options.details ?? {};
   }
 }
@@ -39,6 +45,10 @@ export class SwarmError extends Error {
 /** True for a SwarmError that has one of `codes`, or any code if none are given. */
 export function isSwarmError(error: unknown, ...codes: readonly ErrorCode[]): error is SwarmError {
   return error instanceof SwarmError && (codes.length === 0 || codes.includes(error.code));
+}
+
+export function hasReason(error: unknown, ...codes: readonly ReasonCode[]): boolean {
+  return isSwarmError(error) && isReason(error.reason, ...codes);
 }
 
 /** The message of any thrown value. */

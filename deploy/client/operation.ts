@@ -1,0 +1,19 @@
+// What all operations share. An operation is a function `(client, request, onProgress)` that resolves when the request
+// has been carried out. It prints nothing, and reads no flags, terminal or process state.
+
+import type { DaemonClient } from "./client.ts";
+
+export interface OperationClient extends DaemonClient {
+  /** Ends the operation's calls and waits. The cluster goes on with what it has accepted. */
+  readonly signal: AbortSignal;
+  /** Unix time in milliseconds. */
+  now(): number;
+}
+
+export interface Warning {
+  readonly kind: "warning";
+  readonly message: string;
+}
+
+/** Receives an operation's progress in order. */
+export type OnProgress<Event extends { readonly kind: string } = never> = (event: Event | Warning) => void;

@@ -1,0 +1,42 @@
+// Why something failed or waits, as data. Code decides by a reason, and people read the message beside it. Codes and
+// field names cross versions and are stored, so they never change. A newer peer can send codes that are not listed.
+
+/** The reasons of errors, each with the names of its fields. */
+interface ErrorReasons {
+  /** The server's release does not have the call. */
+  unimplemented: never;
+}
+
+/** The reasons in the statuses of stored objects, each with the names of its fields. */
+interface StatusReasons {
+  "host-shutdown": never;
+}
+
+type FieldNames = ErrorReasons & StatusReasons;
+export type ReasonCode = keyof FieldNames;
+type Fields<C extends ReasonCode> = Readonly<Record<FieldNames[C], string>>;
+
+/** The same shape as the message in reason.proto. */
+export interface Reason {
+  readonly code: string;
+  readonly fields: Readonly<Record<string, string>>;
+}
+
+export function because<C extends ReasonCode>(
+  code: C,
+  ...[fields]: [FieldNames[C]] extends [never] ? [] : [Fields<C>]
+): Reason {
+  return { code, fields: fields ?? {} };
+}
+
+export function isReason(reason: Reason | undefined, ...codes: readonly ReasonCode[]): boolean {
+  return codes.some((code) => code === reason?.code);
+}
+
+/** Returns undefined if the reason has another code. */
+export function reasonFields<C extends ReasonCode>(
+  reason: Reason | undefined,
+  code: C,
+): Partial<Fields<C>> | undefined {
+  return reason?.code === code ? (reason.fields as Partial<Fields<C>>) : undefined;
+}
