@@ -5,7 +5,7 @@ import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VOLUME_POLICY } from "../../proto/model/features.ts";
 import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume/policy.ts";
 import type { Context } from "./context.ts";
-import { checkDaemonSupports } from "./daemon-feature.ts";
+import { requireFeature } from "../client/compatibility.ts";
 
 type PolicyName = keyof typeof VOLUME_POLICIES;
 
@@ -26,5 +26,5 @@ export async function checkVolumePolicyKnown(
   context: Context,
   specs: readonly (Pick<ServiceSpec, "onVolumeUnavailable"> | undefined)[],
 ): Promise<void> {
-  if (specs.some(setsVolumePolicy)) await checkDaemonSupports(context, VOLUME_POLICY);
+  if (specs.some(setsVolumePolicy)) await requireFeature(context, VOLUME_POLICY);
 }

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { labelsOf } from "../options.ts";
 import { availabilityOf } from "../swarm/swarm.ts";
 import { changeNode } from "./change.ts";
@@ -23,7 +23,7 @@ export async function updateNode(
 ): Promise<void> {
   const availability = options.availability === undefined ? undefined : availabilityOf(options.availability);
   const role = options.role === undefined ? undefined : roleOf(options.role);
-  if (options.relay === true) await checkDaemonSupports(context, ENCRYPTION);
+  if (options.relay === true) await requireFeature(context, ENCRYPTION);
   const added = labelsOf(options.labelAdd);
   const ofDrain =
     availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, [ref], { force: false }) : [];

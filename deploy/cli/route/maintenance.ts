@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { ROUTE_MAINTENANCE } from "../../../proto/model/routes/features.ts";
 import { type Context, print } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { forEachRef } from "../refs.ts";
 import { untilApplied } from "./wait.ts";
 
@@ -20,7 +20,7 @@ export function addMaintenance(parent: Command, context: Context): void {
       .description(description)
       .argument("<route...>")
       .action(async (refs: readonly string[]) => {
-        await checkDaemonSupports(context, ROUTE_MAINTENANCE);
+        await requireFeature(context, ROUTE_MAINTENANCE);
         const control = await context.control();
         await forEachRef(context, refs, async (ref) => {
           const request = { ref, enabled: mode === "on" };

@@ -14,7 +14,7 @@ import { ROUTES } from "../../../proto/model/routes/features.ts";
 import { closedPortsText } from "../../../proto/model/routes/closed-ports.ts";
 import { isRedirect, siteName } from "../../../proto/model/routes/routes.ts";
 import type { Context } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 
 /** One host of a route. */
 export interface Site {
@@ -35,7 +35,7 @@ export async function fetchRouting(context: Context, serviceIds: readonly string
   const control = await context.control();
   const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: context.signal })).catch(
     async (error: unknown) => {
-      if (isSwarmError(error, "FailedPrecondition")) await checkDaemonSupports(context, ROUTES);
+      if (isSwarmError(error, "FailedPrecondition")) await requireFeature(context, ROUTES);
       throw error;
     },
   );

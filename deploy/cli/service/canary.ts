@@ -5,7 +5,7 @@ import { parseDuration } from "../../../proto/base/units.ts";
 import type { UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { TRAFFIC_CANARIES } from "../../../proto/model/routes/features.ts";
 import type { Context } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { parseIntegerFlag } from "../options.ts";
 import type { FlagValues } from "./flags/types.ts";
 
@@ -23,7 +23,7 @@ export async function requestedCanary(context: Context, given: FlagValues): Prom
     share: parseShare(canaryTraffic),
     durationMs: typeof canaryDuration === "string" ? parseDuration(canaryDuration) : undefined,
   };
-  await checkDaemonSupports(context, TRAFFIC_CANARIES);
+  await requireFeature(context, TRAFFIC_CANARIES);
   return { ...tasks, trafficCanary };
 }
 

@@ -7,7 +7,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { randomName } from "../../../proto/model/random-name.ts";
 import { withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../daemon-feature.ts";
+import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { untilServiceServed } from "../route/wait.ts";

@@ -11,7 +11,7 @@ import { VOLUME_POLICIES } from "../../../proto/model/volume/policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { withoutStaleEdits } from "../../docker/json/swarm/api-spec.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../daemon-feature.ts";
+import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";

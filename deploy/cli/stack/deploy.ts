@@ -12,7 +12,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../daemon-feature.ts";
+import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { allowedStack } from "./allow.ts";

@@ -10,7 +10,7 @@ import { ACME_CA_BYTES_MAX, checkAcme, checkEabKey } from "../../../proto/model/
 import { ACME_DNS, ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
 import { parseHost } from "../../../proto/model/routes/hosts.ts";
 import { type Context, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { collect } from "../options.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
@@ -66,7 +66,7 @@ export function addAcmeUpdateFlags(command: Command): Command {
 export async function readAcme(context: Context, options: AcmeOptions): Promise<AcmeChange | undefined> {
   if (!Object.keys(options).some((key) => key.startsWith("acme"))) return undefined;
   const dns = Object.keys(options).some((key) => key.startsWith("acmeDns")) ? readDns(options) : undefined;
-  await checkDaemonSupports(context, dns === undefined ? ROUTER_SETTINGS : ACME_DNS);
+  await requireFeature(context, dns === undefined ? ROUTER_SETTINGS : ACME_DNS);
   if (options.acmeOff === true) return { settings: AcmeConfig.create(), dns: AcmeDns.create() };
   const { acmeAgreeTos, acmeCa, acmeDirectory, acmeEabKeyFile, acmeEabKid, acmeEmail } = options;
   if (acmeEabKeyFile === undefined && (acmeEabKid ?? "") !== "")

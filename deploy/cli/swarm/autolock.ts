@@ -10,7 +10,7 @@ import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
 import { pendingWarning, untilRewrapped } from "../../../proto/model/autolock/rewrap-wait.ts";
 import { type Context, print, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { promptLine } from "../registry/prompt.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
@@ -26,7 +26,7 @@ export function addAutolockCommands(command: Command, context: Context): void {
     .option("-q, --quiet", "Only display the key")
     .option("--rotate", "Rotate the unlock key")
     .action(async ({ quiet, rotate }: { readonly quiet?: true; readonly rotate?: true }) => {
-      await checkDaemonSupports(context, AUTOLOCK);
+      await requireFeature(context, AUTOLOCK);
       if (rotate) await rotateKey(context);
       if (rotate && !quiet) print(context, "Successfully rotated manager unlock key.\n");
       const status = await (rotate ? readAfterChange(context) : readStatus(context));

@@ -9,7 +9,7 @@ import { CA_ROTATION, checkRotationAccepted } from "../../../proto/model/ca-rota
 import { normalizeCluster } from "../../../proto/model/objects.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { addUnsupportedFlags, validatedBy } from "../options.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
@@ -77,7 +77,7 @@ async function rotate(context: Context, options: CaOptions): Promise<void> {
           .trim();
   const caCertPem = await read(options.caCert, "CA certificate");
   const rotateRoot = { caCertPem, caKeyPem: await read(options.caKey, "CA key"), forceRotate: 0 };
-  await checkDaemonSupports(context, CA_ROTATION);
+  await requireFeature(context, CA_ROTATION);
   const control = await context.control();
   const [before, after] = await retryOnConflict(async () => {
     const found = normalizeCluster(await control.getCluster({}, { signal }));

@@ -6,7 +6,7 @@ import type { LogConfig } from "../../../proto/gen/specs.ts";
 import { LOG_DEFAULT } from "../../../proto/model/features.ts";
 import { logWarnings } from "../../../proto/model/task/log-warnings.ts";
 import { type Context, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { collect } from "../options.ts";
 
 export interface DefaultLogOptions {
@@ -41,6 +41,6 @@ export function defaultLogOf({
 export async function checkDefaultLogFlags(context: Context, options: DefaultLogOptions): Promise<void> {
   const config = defaultLogOf(options);
   if (config === undefined) return;
-  await checkDaemonSupports(context, LOG_DEFAULT);
+  await requireFeature(context, LOG_DEFAULT);
   for (const { warning } of logWarnings(config)) warn(context, warning);
 }

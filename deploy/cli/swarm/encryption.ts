@@ -5,7 +5,7 @@ import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
 import { untilTunnelApplied } from "./tunnel-wait.ts";
 
@@ -36,7 +36,7 @@ export function encryptionOf({ encryptDataPath, tunnelPort }: EncryptionOptions)
 
 export async function checkEncryptionFlags(context: Context, options: EncryptionOptions): Promise<void> {
   if (options.encryptDataPath !== undefined || options.tunnelPort !== undefined)
-    await checkDaemonSupports(context, ENCRYPTION);
+    await requireFeature(context, ENCRYPTION);
 }
 
 /** Call it after the settings were stored. Throws FailedPrecondition if a node does not apply them. */

@@ -12,7 +12,7 @@ import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
 import { fetchRouting } from "../route/status.ts";
 import { untilApplied } from "../route/wait.ts";
@@ -114,8 +114,8 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
 /** Throws if the daemon would ignore the flags. */
 export async function checkRouterFlags(context: Context, options: RouterOptions): Promise<void> {
   if ((options.routerRedirectAdd ?? options.routerRedirectRm) !== undefined)
-    await checkDaemonSupports(context, ROUTER_REDIRECTS);
-  else if (routerFlagsOf(options) !== undefined) await checkDaemonSupports(context, ROUTER_SETTINGS);
+    await requireFeature(context, ROUTER_REDIRECTS);
+  else if (routerFlagsOf(options) !== undefined) await requireFeature(context, ROUTER_SETTINGS);
 }
 
 /** Waits for the routers, if the cluster has routes. Throws FailedPrecondition if one cannot use the new settings. */

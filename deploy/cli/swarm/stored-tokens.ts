@@ -7,7 +7,7 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import { JOIN_TOKENS } from "../../../proto/model/features.ts";
 import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
 import { type Context, print } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -35,7 +35,7 @@ export async function createJoinToken(
   context: Context,
   limits: JoinTokenLimits,
 ): Promise<{ readonly id: string; readonly token: string; readonly expiresAtMs: number }> {
-  await checkDaemonSupports(context, JOIN_TOKENS);
+  await requireFeature(context, JOIN_TOKENS);
   const { labels = {}, lifetimeMs, uses = 0 } = limits;
   const role = limits.role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER;
   const control = await context.control();

@@ -18,7 +18,7 @@ import { checkRaftFlags } from "./raft-flags.ts";
 import { checkDefaultLogFlags } from "./default-log.ts";
 import { checkEncryptionFlags, untilEncryptionApplied } from "./encryption.ts";
 import { addTunnelKey } from "./tunnel-key.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addCa } from "./ca.ts";
 import { addJoinToken, joinTokenText } from "./join-token.ts";
@@ -94,12 +94,12 @@ export function addSwarm(command: Command, context: Context): void {
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
       await checkVolumePolicyKnown(context, [spec]);
-      if (spec.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+      if (spec.networkIsolation === true) await requireFeature(context, NETWORK_ISOLATION);
       await checkEncryptionFlags(context, options);
       await checkDefaultLogFlags(context, options);
       await checkRouterFlags(context, options);
       await checkRaftFlags(context, options);
-      if (options.autolock === true) await checkDaemonSupports(context, AUTOLOCK);
+      if (options.autolock === true) await requireFeature(context, AUTOLOCK);
       const made = await local.swarmInit(
         {
           listenAddr,

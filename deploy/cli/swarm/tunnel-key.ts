@@ -6,7 +6,7 @@ import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
 import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { table } from "../format/table.ts";
 import { retryOnConflict } from "../retry-conflict.ts";
 import { failureOf, untilTunnelApplied } from "./tunnel-wait.ts";
@@ -19,7 +19,7 @@ export function addTunnelKey(command: Command, context: Context): void {
     .option("--rotate", "Make every node replace its key")
     .action(async ({ detach = false, rotate = false }: { detach?: boolean; rotate?: boolean }) => {
       if (detach && !rotate) throw new SwarmError("InvalidArgument", "--detach requires --rotate");
-      await checkDaemonSupports(context, ENCRYPTION);
+      await requireFeature(context, ENCRYPTION);
       await (rotate ? rotateKeys(context, { detach }) : listKeys(context));
     });
 }

@@ -6,7 +6,7 @@ import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
 import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
-import { checkDaemonSupports } from "../daemon-feature.ts";
+import { requireFeature } from "../../client/compatibility.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
 import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
@@ -125,12 +125,12 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     routerTrustedProxyRm: [],
   });
   await checkVolumePolicyKnown(context, [onDefaults]);
-  if (options.networkIsolation === true) await checkDaemonSupports(context, NETWORK_ISOLATION);
+  if (options.networkIsolation === true) await requireFeature(context, NETWORK_ISOLATION);
   await checkEncryptionFlags(context, options);
   await checkDefaultLogFlags(context, options);
   await checkRouterFlags(context, options);
   await checkRaftFlags(context, options);
-  if (options.autolock === true) await checkDaemonSupports(context, AUTOLOCK);
+  if (options.autolock === true) await requireFeature(context, AUTOLOCK);
   const webhooks = await readWebhooks(context, options);
   const acme = await readAcme(context, options);
   const control = await context.control();

@@ -11,7 +11,7 @@ import { RECOVERY } from "../../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { confirmed } from "../../confirm.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { checkDaemonSupports } from "../../daemon-feature.ts";
+import { requireFeature } from "../../../client/compatibility.ts";
 import { collect, validatedBy } from "../../options.ts";
 import { withRetries } from "../../stack/retry.ts";
 import { unlockKeyText } from "../../swarm/autolock.ts";
@@ -54,7 +54,7 @@ async function recover(context: Context, options: Options): Promise<void> {
   const { signal } = context;
   const source = options.from === undefined ? undefined : await readSource(context, options);
   const local = await context.local();
-  await checkDaemonSupports(context, { ...RECOVERY, what: "system recover" });
+  await requireFeature(context, { ...RECOVERY, what: "system recover" });
   const { isManager } = await local.info({}, { signal });
   const lostImages = await (isManager ? resume : begin)(context, source, options);
   await withRetries(context, () => printNextSteps(context));

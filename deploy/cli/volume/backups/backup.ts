@@ -17,7 +17,7 @@ import {
 } from "../../../../proto/model/volume/backup-schedule.ts";
 import { BACKUPS } from "../../../../proto/model/volume/features.ts";
 import { type Context, print } from "../../context.ts";
-import { checkDaemonSupports } from "../../daemon-feature.ts";
+import { requireFeature } from "../../../client/compatibility.ts";
 import { capitalize } from "../../format/capitalize.ts";
 import { nodeRef } from "../../node/ref.ts";
 import { warnAll } from "../cluster.ts";
@@ -61,7 +61,7 @@ export async function backUp(context: Context, name: string | undefined, options
   const keep = retentionOf(countOf);
   const request = { volume, cron, timeZone, keep, preCommand, destination: options.to ?? "" };
   for (const feature of features.in("backupDestination", { schedules: [request] }))
-    if (feature.level > BACKUPS.level) await checkDaemonSupports(context, feature);
+    if (feature.level > BACKUPS.level) await requireFeature(context, feature);
   const control = await context.control();
   const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
   const what = `backups of ${backupSubject(request)} to ${destination}`;

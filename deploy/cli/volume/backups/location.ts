@@ -7,7 +7,7 @@ import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { SFTP } from "../../../../proto/model/volume/features.ts";
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
-import { checkDaemonSupports } from "../../daemon-feature.ts";
+import { requireFeature } from "../../../client/compatibility.ts";
 import { readContent } from "../../secrets/content.ts";
 
 export interface LocationOptions {
@@ -53,7 +53,7 @@ export async function readRepository(
   // An update would keep the stored key, and report success.
   if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
     throw invalid("--ssh-key-file and --host-key must not be empty");
-  if (hasSsh) await checkDaemonSupports(context, SFTP);
+  if (hasSsh) await requireFeature(context, SFTP);
   return BackupRepository.create({
     ...{ url: urlOf(location, options), accessKeyId, region },
     secretAccessKey: await read(secretAccessKeyFile, "secret access key"),

@@ -7,11 +7,11 @@ import { ISOLATION_SETTINGS, MOUNT_OPTIONS, features } from "../../proto/model/f
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { ROUTE_FEATURES } from "../../proto/model/routes/features.ts";
 import { withKeptSettings } from "../../proto/model/service/kept-settings.ts";
-import type { Context } from "./context.ts";
+import type { OperationClient } from "./operation.ts";
 
 /** Throws FailedPrecondition if a spec has privileges, routes or the like, and the daemon is too old for them. */
 export async function checkIsolationKnown(
-  context: Context,
+  context: OperationClient,
   specs: readonly (ServiceSpec | undefined)[],
 ): Promise<void> {
   const used = specs
@@ -24,11 +24,11 @@ export async function checkIsolationKnown(
         ROUTE_FEATURES.includes(each) ||
         each === MOUNT_OPTIONS,
     );
-  if (used !== undefined) await checkDaemonSupports(context, used);
+  if (used !== undefined) await requireFeature(context, used);
 }
 
 /** Throws FailedPrecondition if the daemon is too old. */
-export async function checkDaemonSupports(context: Context, feature: Feature): Promise<void> {
+export async function requireFeature(context: OperationClient, feature: Feature): Promise<void> {
   const { version } = await (await context.local()).version({}, { signal: context.signal });
   if (levelOfVersion(version) >= feature.level) return;
   throw new SwarmError(
