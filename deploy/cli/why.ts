@@ -10,7 +10,7 @@ import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/sta
 import { taskJson } from "../docker/json/objects.ts";
 import type { Json } from "../docker/json/value.ts";
 import { type Context, print } from "./context.ts";
-import { checkPortConflicts } from "./service/port-conflicts.ts";
+import { checkPortConflicts } from "../client/operations/service/port-conflicts.ts";
 import { table } from "./format/table.ts";
 
 export function addWhy(command: Command, context: Context): void {

@@ -4,7 +4,7 @@ import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
 import type { Context } from "../context.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { nodeRef } from "./ref.ts";
 
 interface ChangeOptions {

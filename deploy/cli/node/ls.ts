@@ -6,7 +6,7 @@ import { isDegraded } from "../../../proto/model/network/path-check.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
-import { warnOfPortConflicts } from "../service/port-conflicts.ts";
+import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
 import { capitalize } from "../format/capitalize.ts";
 import { labelTexts } from "../format/labels.ts";

@@ -8,7 +8,7 @@ import { normalizeFile, normalizeService } from "../../../proto/model/objects.ts
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { untilApplied } from "../route/wait.ts";
-import { converge } from "../service/progress/progress.ts";
+import { converge } from "../service/progress.ts";
 import { count } from "../format/count.ts";
 
 export interface SetOptions {

@@ -16,10 +16,10 @@ import { withSupportedLogs } from "./flags/container.ts";
 import { parseServiceMode } from "./flags/mode.ts";
 import { applyFlags } from "./flags/flags.ts";
 import { applyListFlags } from "./flags/list-flags.ts";
-import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
-import { pinnedMounts } from "./pinned-mounts.ts";
+import { imageVolumesOf, pinnedImage } from "../../client/operations/service/images.ts";
+import { pinnedMounts } from "../../client/operations/service/prepare.ts";
 import { showPlan } from "./plan.ts";
-import { converge } from "./progress/progress.ts";
+import { converge } from "./progress.ts";
 
 /** Builds the spec from the command line. Pure, except that it reads --env-file. Throws InvalidArgument. */
 export function createSpec(request: {

@@ -5,9 +5,9 @@ import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServiceServed } from "../route/wait.ts";
-import { changeService } from "./change.ts";
-import { imageVolumesOf } from "./pinned-image.ts";
-import { converge } from "./progress/progress.ts";
+import { changeService } from "../../client/operations/service/change.ts";
+import { imageVolumesOf } from "../../client/operations/service/images.ts";
+import { converge } from "./progress.ts";
 
 export interface RollbackOptions {
   /** A revision number, or 0 for the previous spec. */

@@ -5,10 +5,10 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
-import { changeService } from "./change.ts";
+import { changeService } from "../../client/operations/service/change.ts";
 import { withReplicas } from "./flags/mode.ts";
-import { imageVolumesOf } from "./pinned-image.ts";
-import { converge } from "./progress/progress.ts";
+import { imageVolumesOf } from "../../client/operations/service/images.ts";
+import { converge } from "./progress.ts";
 import { convergeTarget } from "./rollback.ts";
 
 interface ScaleRequest {

@@ -20,9 +20,9 @@ import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
-import { warnOfPortConflicts } from "./port-conflicts.ts";
+import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
 import { SHORT_ID, portText } from "./ls.ts";
-import { volumeNotes } from "./progress/volume-notes.ts";
+import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];

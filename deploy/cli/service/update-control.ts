@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
 import { type Context, print } from "../context.ts";
 import { addDetachFlag, addQuietFlag } from "./options.ts";
-import { converge } from "./progress/progress.ts";
+import { converge } from "./progress.ts";
 
 interface WaitOptions {
   readonly detach?: boolean;

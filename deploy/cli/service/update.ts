@@ -17,16 +17,21 @@ import { storedCredentials } from "../registry/stored-credentials.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { untilServiceServed } from "../route/wait.ts";
 import { requestedCanary } from "./canary.ts";
-import { changeService } from "./change.ts";
+import { changeService } from "../../client/operations/service/change.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
 import { withNetworkIds } from "./flags/network.ts";
 import { applyFlags } from "./flags/flags.ts";
 import { applyListFlags, missingRemovals } from "./flags/list-flags.ts";
-import { type Pinned, requestImageVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
-import { pinnedMounts } from "./pinned-mounts.ts";
+import {
+  type Pinned,
+  requestImageVolumes,
+  imageVolumesOf,
+  newlyPinned,
+} from "../../client/operations/service/images.ts";
+import { pinnedMounts } from "../../client/operations/service/prepare.ts";
 import { showPlan } from "./plan.ts";
-import { converge } from "./progress/progress.ts";
+import { converge } from "./progress.ts";
 import { rollbackService, convergeTarget } from "./rollback.ts";
 
 /** The flags that may be combined with --rollback, because they do not change the spec. */

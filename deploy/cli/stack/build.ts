@@ -8,7 +8,7 @@ import { solve } from "../build/solve.ts";
 import { IMAGE } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
-import type { Pinned } from "../service/pinned-image.ts";
+import type { Pinned } from "../../client/operations/service/images.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 

@@ -7,8 +7,8 @@ import { type NormalizedService, normalizeService, normalizeServiceSpec } from "
 import { pinnedImageOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import type { Context } from "../context.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
-import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
-import { pinnedMounts } from "../service/pinned-mounts.ts";
+import { type Pinned, imageVolumesOf, lookUpImage } from "../../client/operations/service/images.ts";
+import { pinnedMounts } from "../../client/operations/service/prepare.ts";
 import { servicesOf } from "./lists.ts";
 
 /** High enough that an unresponsive registry costs a stack only one timeout. */

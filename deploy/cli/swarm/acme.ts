@@ -12,7 +12,7 @@ import { parseHost } from "../../../proto/model/routes/hosts.ts";
 import { type Context, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { collect } from "../options.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
 
 export interface AcmeOptions {

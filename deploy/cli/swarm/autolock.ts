@@ -12,7 +12,7 @@ import { type Context, print, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { promptLine } from "../registry/prompt.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
 
 export function addAutolockCommands(command: Command, context: Context): void {

@@ -11,7 +11,7 @@ import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { addUnsupportedFlags, validatedBy } from "../options.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
 import { untilRotated } from "./ca-progress.ts";
 import { changedCluster } from "./update.ts";

@@ -7,7 +7,7 @@ import { USES_MAX } from "../../../proto/model/stored-join-token.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Context, print } from "../context.ts";
 import { collect, labelsOf, parseIntegerFlag } from "../options.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { createJoinToken } from "./stored-tokens.ts";
 
 type Role = "worker" | "manager";

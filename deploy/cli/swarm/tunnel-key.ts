@@ -8,7 +8,7 @@ import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { table } from "../format/table.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { failureOf, untilTunnelApplied } from "./tunnel-wait.ts";
 
 export function addTunnelKey(command: Command, context: Context): void {

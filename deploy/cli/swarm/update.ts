@@ -23,7 +23,7 @@ import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";

@@ -10,7 +10,7 @@ import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { parsePeriod, printCredential } from "./credential.ts";
 import { type SpecOptions, addSpecFlags, changedSpec } from "./flags.ts";
 import { COLUMNS, userJson, userRow } from "./format.ts";

@@ -5,7 +5,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { PlannedTask_Action } from "../../../../proto/gen/control.ts";
 import type { Context } from "../../../cli/context.ts";
 import { parseCanary } from "../../../cli/service/canary.ts";
-import { imageVolumesOf } from "../../../cli/service/pinned-image.ts";
+import { imageVolumesOf } from "../../../client/operations/service/images.ts";
 import { nodeText, showPlan, taskSummary } from "../../../cli/service/plan.ts";
 import { earlierSpec } from "../../../cli/service/rollback.ts";
 import { planLines, planSummary } from "../../../cli/stack/report.ts";

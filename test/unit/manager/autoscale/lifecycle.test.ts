@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serviceProgress } from "../../../../deploy/cli/service/progress/convergence.ts";
+import { serviceProgress } from "../../../../deploy/client/operations/service/progress/convergence.ts";
 import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serviceProgress } from "../../../../deploy/cli/service/progress/convergence.ts";
+import { serviceProgress } from "../../../../deploy/client/operations/service/progress/convergence.ts";
 import { OpenRequests } from "../../../../manager/orchestrator/open-requests.ts";
 import { TrafficSample } from "../../../../proto/gen/routes.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";

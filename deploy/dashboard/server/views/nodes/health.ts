@@ -5,7 +5,7 @@ import { ManagerStatus_Reachability } from "../../../../../proto/gen/objects.ts"
 import { isDegraded } from "../../../../../proto/model/network/path-check.ts";
 import { nodeName } from "../../../../../proto/model/node-name.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../../proto/model/objects.ts";
-import { portConflictText } from "../../../../cli/service/port-conflicts.ts";
+import { portConflictText } from "../../../../client/operations/service/port-conflicts.ts";
 import { managerStatusName } from "../../../../docker/json/objects.ts";
 import type { NodeHealth, Quorum } from "../../../api/nodes.ts";
 import type { AttentionItem } from "../../../api/common.ts";

@@ -23,7 +23,7 @@ import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task/state.ts";
-import { failureOf, groupBySlot } from "../../../../cli/service/progress/view.ts";
+import { failureOf, groupBySlot } from "../../../../client/operations/service/progress/view.ts";
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { byText } from "../../../api/order.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { converge } from "../../../../../deploy/cli/service/progress/progress.ts";
+import { converge } from "../../../../../deploy/cli/service/progress.ts";
 import { ListNodesResponse, WatchMessage } from "../../../../../proto/gen/control.ts";
 import { ServiceCluster } from "../../../../parity/support/service-front-ends.ts";
 

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../../support/fast-check.ts";
-import { serviceProgress } from "../../../../../deploy/cli/service/progress/convergence.ts";
-import type { Outcome } from "../../../../../deploy/cli/service/progress/view.ts";
+import { serviceProgress } from "../../../../../deploy/client/operations/service/progress/convergence.ts";
+import type { Outcome } from "../../../../../deploy/client/operations/service/progress/view.ts";
 import { JobStatus, Meta, Service, Task, TaskStatus } from "../../../../../proto/gen/objects.ts";
 import { CronSchedule, ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import {

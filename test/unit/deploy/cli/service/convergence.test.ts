@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serviceProgress } from "../../../../../deploy/cli/service/progress/convergence.ts";
+import { serviceProgress } from "../../../../../deploy/client/operations/service/progress/convergence.ts";
 import { Meta, Service, Task, TaskStatus, UpdateStatus, UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
 import { ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { checkPortConflicts } from "../../../../../deploy/cli/service/port-conflicts.ts";
+import { checkPortConflicts } from "../../../../../deploy/client/operations/service/port-conflicts.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
 

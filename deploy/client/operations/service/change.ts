@@ -1,9 +1,9 @@
 // Updates a service based on its current spec, and retries if another client updates it first.
 
-import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../proto/gen/control.ts";
-import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
-import type { Context } from "../context.ts";
-import { retryOnConflict } from "../retry-conflict.ts";
+import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
+import type { Context } from "../../../cli/context.ts";
+import { retryOnConflict } from "../../retry-conflict.ts";
 
 type Change = (
   service: NormalizedService,

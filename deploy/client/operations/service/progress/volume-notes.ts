@@ -1,7 +1,7 @@
 // Prints the volume messages of tasks in full. Tables and progress lines truncate them, which would cut off the fix.
 
-import type { NormalizedTask } from "../../../../proto/model/objects.ts";
-import { taskName } from "../../../../proto/model/task/name.ts";
+import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { taskName } from "../../../../../proto/model/task/name.ts";
 
 const NOTES_MAX = 10;
 

@@ -1,10 +1,10 @@
 // Limits how long a command waits for tasks to open their routed ports outside an update, where no manager applies the
 // progress deadline.
 
-import { printDuration } from "../../../../proto/base/units.ts";
-import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
-import { taskName } from "../../../../proto/model/task/name.ts";
-import { PortDeadline, reportsClosedPorts } from "../../../../proto/model/routes/port-deadline.ts";
+import { printDuration } from "../../../../../proto/base/units.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { taskName } from "../../../../../proto/model/task/name.ts";
+import { PortDeadline, reportsClosedPorts } from "../../../../../proto/model/routes/port-deadline.ts";
 
 export class PortWait {
   /** By task ID, on this host's clock. */

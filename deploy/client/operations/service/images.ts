@@ -1,15 +1,15 @@
 // Asks the local daemon to resolve an image name to a digest (see agent/image/lookup/lookup.ts), and prints its warnings.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { ResolveImageRequest, ResolveImageResponse } from "../../../proto/gen/local.ts";
-import type { ImageVolumes, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { parseImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
-import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { pinnedImageOf } from "../../../proto/model/image/service-image.ts";
-import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
-import { type Context, warn } from "../context.ts";
-import { storedCredentials } from "../registry/stored-credentials.ts";
-import type { FlagValues } from "./flags/types.ts";
+import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import type { ResolveImageRequest, ResolveImageResponse } from "../../../../proto/gen/local.ts";
+import type { ImageVolumes, ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { parseImageReference, tagOfImage } from "../../../../proto/model/image/reference.ts";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
+import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../../proto/rpc/image-volumes.ts";
+import { type Context, warn } from "../../../cli/context.ts";
+import { storedCredentials } from "../../../cli/registry/stored-credentials.ts";
+import type { FlagValues } from "../../../cli/service/flags/types.ts";
 
 /** An empty digest means that each node resolves the name itself. */
 export type Pinned = Omit<ResolveImageResponse, "warning">;

@@ -1,22 +1,22 @@
 // Computes a service's progress from its tasks and decides when to stop waiting. Pure: progress.ts supplies the changes
 // and draws the result. Jobs are handled in convergence-job.ts.
 
-import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
-import { canaryTaskCount, extraCanarySlots } from "../../../../proto/model/routes/canary-tasks.ts";
-import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
-import { awaitsScaleDown } from "../../../../proto/model/routes/scale-down.ts";
-import { isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
-import { taskName } from "../../../../proto/model/task/name.ts";
-import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { canaryTaskCount, extraCanarySlots } from "../../../../../proto/model/routes/canary-tasks.ts";
+import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
+import { awaitsScaleDown } from "../../../../../proto/model/routes/scale-down.ts";
+import { isJob, replicasOf } from "../../../../../proto/model/service/mode.ts";
+import { taskName } from "../../../../../proto/model/task/name.ts";
+import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import {
   isPaused,
   isRollback,
   isUpdateInProgress,
   skippedSlots,
   stoppedByFailures,
-} from "../../../../proto/model/service/update-plan.ts";
-import { awaitedReplicas } from "../../../../proto/model/service/autoscale.ts";
-import { isStandby, volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
+} from "../../../../../proto/model/service/update-plan.ts";
+import { awaitedReplicas } from "../../../../../proto/model/service/autoscale.ts";
+import { isStandby, volumeErrorOf } from "../../../../../proto/model/volume/wait.ts";
 import { jobProgress } from "./convergence-job.ts";
 import {
   type Outcome,

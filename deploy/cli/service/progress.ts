@@ -1,27 +1,27 @@
 // Waits for a service to converge. Shows Docker's progress bars on a terminal, and one line per change otherwise.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
-import { StoreChange_Action } from "../../../../proto/gen/control.ts";
-import type { UpdateStatus } from "../../../../proto/gen/objects.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { StoreChange_Action } from "../../../proto/gen/control.ts";
+import type { UpdateStatus } from "../../../proto/gen/objects.ts";
 import {
   type NormalizedService,
   type NormalizedTask,
   normalizeService,
   normalizeTask,
-} from "../../../../proto/model/objects.ts";
-import { canarySummary } from "../../../../proto/model/routes/canary-text.ts";
-import { pendingCanary } from "../../../../proto/model/routes/canary.ts";
-import { drainLimitMs, mayBeDraining } from "../../../../proto/model/routes/drain.ts";
-import { currentPlan, isPaused, isRollback, probationSummary } from "../../../../proto/model/service/update-plan.ts";
-import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
-import { type Context, print, warn } from "../../context.ts";
-import { Screen, raceTimer } from "../../screen.ts";
-import { serviceProgress } from "./convergence.ts";
-import { PortWait } from "./port-wait.ts";
-import type { ProgressView, SlotProgress } from "./view.ts";
-import { checkPortConflicts } from "../port-conflicts.ts";
-import { type WatchUpdate, reconnectingWatch } from "./reconnecting-watch.ts";
-import { volumeNotes } from "./volume-notes.ts";
+} from "../../../proto/model/objects.ts";
+import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
+import { pendingCanary } from "../../../proto/model/routes/canary.ts";
+import { drainLimitMs, mayBeDraining } from "../../../proto/model/routes/drain.ts";
+import { currentPlan, isPaused, isRollback, probationSummary } from "../../../proto/model/service/update-plan.ts";
+import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
+import { type Context, print, warn } from "../context.ts";
+import { Screen, raceTimer } from "../screen.ts";
+import { serviceProgress } from "../../client/operations/service/progress/convergence.ts";
+import { PortWait } from "../../client/operations/service/progress/port-wait.ts";
+import type { ProgressView, SlotProgress } from "../../client/operations/service/progress/view.ts";
+import { checkPortConflicts } from "../../client/operations/service/port-conflicts.ts";
+import { type WatchUpdate, reconnectingWatch } from "./progress/reconnecting-watch.ts";
+import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
 
 /** The wait fails if nothing changes for this long while no update is in progress. */
 const STALLED_MS = 60_000;

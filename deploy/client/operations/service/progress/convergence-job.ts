@@ -1,10 +1,10 @@
 // Computes the progress of a job's latest run. The CLI does not wait for scheduled jobs. Pure.
 
-import type { JobStatus } from "../../../../proto/gen/objects.ts";
-import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
-import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../../proto/model/service/mode.ts";
-import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
-import { isoTime } from "../../../docker/json/value.ts";
+import type { JobStatus } from "../../../../../proto/gen/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../../../proto/model/service/mode.ts";
+import { TaskState, isTerminal } from "../../../../../proto/model/task/state.ts";
+import { isoTime } from "../../../../docker/json/value.ts";
 import { type Outcome, type ProgressView, failureOf, groupBySlot, slotViews } from "./view.ts";
 
 export function jobProgress(

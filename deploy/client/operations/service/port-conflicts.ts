@@ -1,9 +1,9 @@
 // Warns when a service's port is not published on a node because a host process already listens on it.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
-import type { ProgramPort } from "../../../proto/gen/control.ts";
-import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../context.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { ProgramPort } from "../../../../proto/gen/control.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { type Context, warn } from "../../../cli/context.ts";
 
 export function warnOfPortConflicts(context: Context, ports: readonly ProgramPort[]): void {
   for (const conflict of ports) warn(context, `WARNING: ${portConflictText(conflict)}`);

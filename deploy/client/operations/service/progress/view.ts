@@ -1,11 +1,11 @@
 // The progress types and helpers shared by services and jobs: the lines to display and the outcome of the wait. Pure.
 
-import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
-import { isGlobal } from "../../../../proto/model/service/mode.ts";
-import { isPullProgressing } from "../../../../proto/model/task/pulling.ts";
-import { taskName } from "../../../../proto/model/task/name.ts";
-import { TaskState, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { SHORT_ID } from "../ls.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
+import { isGlobal } from "../../../../../proto/model/service/mode.ts";
+import { isPullProgressing } from "../../../../../proto/model/task/pulling.ts";
+import { taskName } from "../../../../../proto/model/task/name.ts";
+import { TaskState, taskStateName, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { SHORT_ID } from "../../../../cli/service/ls.ts";
 
 export interface SlotProgress {
   /** "1/3", or the node ID for a global service. */
