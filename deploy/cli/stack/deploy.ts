@@ -21,7 +21,7 @@ import { readStack } from "./files.ts";
 import { followDeployment, schedulesOf } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
 import { withRetries } from "./retry.ts";
-import { planLines, planSummary } from "./report.ts";
+import { planLines, planSummary } from "../../client/operations/stack/report.ts";
 import { withStorableOptions } from "./older-managers.ts";
 
 export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {

@@ -14,7 +14,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
 import { withRetries } from "./retry.ts";
-import { actionLines, failureText, stepLines } from "./report.ts";
+import { actionLines, failureText, stepLines } from "../../client/operations/stack/report.ts";
 
 const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;

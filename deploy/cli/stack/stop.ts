@@ -9,7 +9,7 @@ import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { type FollowOptions, followDeployment, schedulesOf, showSteps } from "./follow.ts";
 import { withRetries } from "./retry.ts";
-import { failureText } from "./report.ts";
+import { failureText } from "../../client/operations/stack/report.ts";
 
 export async function removeStacks(context: Context, stacks: readonly string[], options: FollowOptions): Promise<void> {
   const control = await context.control();

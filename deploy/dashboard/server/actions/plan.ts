@@ -8,7 +8,7 @@ import { parseCanary } from "../../../cli/service/canary.ts";
 import { imageVolumesOf } from "../../../client/operations/service/images.ts";
 import { nodeText, showPlan, taskSummary } from "../../../cli/service/plan.ts";
 import { earlierSpec } from "../../../cli/service/rollback.ts";
-import { planLines, planSummary } from "../../../cli/stack/report.ts";
+import { planLines, planSummary } from "../../../client/operations/stack/report.ts";
 import type { Action, Plan, PlannedTaskRow } from "../../api/actions.ts";
 import { type Caller, contextFor, runCli } from "./cli.ts";
 import { type CliCommand, commandOf } from "./command.ts";

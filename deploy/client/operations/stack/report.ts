@@ -1,7 +1,7 @@
 // Formats a deployment for the terminal: the action on each object in Docker's wording, service progress, and the
 // result. Pure.
 
-import type { Deployment, DeploymentStep, PlannedStep } from "../../../proto/gen/stacks.ts";
+import type { Deployment, DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.ts";
 import {
   Action,
   DeploymentState,
@@ -9,7 +9,7 @@ import {
   StepState,
   isRemoval,
   stepTitle,
-} from "../../../proto/model/service/stack.ts";
+} from "../../../../proto/model/service/stack.ts";
 
 /** Describes the step's action. Returns nothing for an unchanged object. */
 export function actionLines(step: DeploymentStep): readonly string[] {
