@@ -1,6 +1,7 @@
 // The `tsswarm` entry point. To start quickly, it loads only the requested top-level command and never any daemon code.
 
 import { CommanderError } from "commander";
+import { systemClock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { COMPLETE, type OpenClient, type Target, openClient } from "../client/open.ts";
 import { type Context, failureText, warn } from "./context.ts";
@@ -31,6 +32,7 @@ function openContext(target: Target, signal: AbortSignal): Omit<OpenClient, "cli
     stderr: process.stderr,
     env: process.env,
     target,
+    clock: systemClock,
     now: () => Date.now(),
     exit: (code) => {
       process.exitCode = code;

@@ -1,11 +1,14 @@
 // What all operations share. An operation is a function `(client, request, onProgress)` that resolves when the request
 // has been carried out. It prints nothing, and reads no flags, terminal or process state.
 
+import type { Clock } from "../../proto/base/clock.ts";
 import type { DaemonClient } from "./client.ts";
 
 export interface OperationClient extends DaemonClient {
   /** Ends the operation's calls and waits. The cluster goes on with what it has accepted. */
   readonly signal: AbortSignal;
+  /** Times all waits. */
+  readonly clock: Clock;
   /** Unix time in milliseconds. */
   now(): number;
 }

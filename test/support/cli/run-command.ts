@@ -6,6 +6,7 @@ import { readCommandLine } from "../../../deploy/cli/command-line.ts";
 import { type Context, failureText } from "../../../deploy/cli/context.ts";
 import { HttpTransport } from "../../../deploy/client/transport/http.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "../../../deploy/cli/program.ts";
+import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
@@ -26,6 +27,8 @@ export interface CommandSetup {
   readonly engine?: ScriptedApi;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** Times the waits. By default they sleep in real time, and measure with `now` if that is a function. */
+  readonly clock?: Clock;
   readonly now?: number | (() => number);
   /** Replaces the default output stream, which behaves like a file. */
   readonly stdout?: Context["stdout"];
@@ -58,7 +61,8 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
     stdout: stage.stdout ?? stdout,
     stderr,
     env: stage.env ?? {},
-    now: () => (typeof stage.now === "function" ? stage.now() : (stage.now ?? 0)),
+    clock: stage.clock ?? (typeof stage.now === "function" ? { ...systemClock, monotonicMs: stage.now } : systemClock),
+    now: () => (typeof stage.now === "function" ? stage.now() : (stage.now ?? stage.clock?.now() ?? 0)),
     exit: (status) => (code = status),
   };
   const program = createProgram();

@@ -2,6 +2,7 @@
 
 import { Readable, Writable } from "node:stream";
 import { Command } from "commander";
+import { systemClock } from "../../../../proto/base/clock.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import { readCommandLine } from "../../../cli/command-line.ts";
@@ -35,6 +36,7 @@ export function contextFor({ client, env, signal }: Caller, command: CliCommand,
   return {
     ...client,
     signal,
+    clock: systemClock,
     takeSignals: ignore,
     stdin: Readable.from([]),
     stdout: output,
