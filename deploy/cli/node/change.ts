@@ -5,7 +5,7 @@ import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects
 import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
 import type { Context } from "../context.ts";
 import { retryOnConflict } from "../../client/retry-conflict.ts";
-import { nodeRef } from "./ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 
 interface ChangeOptions {
   readonly ref: string;

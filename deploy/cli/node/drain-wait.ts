@@ -8,7 +8,7 @@ import { isTerminal } from "../../../proto/model/task/state.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { type Context, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
-import { type DrainView, drainView } from "./drain-view.ts";
+import { type DrainView, drainView } from "../../client/operations/node/drain-view.ts";
 
 /** The wait fails if no task makes progress for this long, plus the time for which a routed task may drain or start. */
 const STALLED_MS = 60_000;

@@ -13,7 +13,7 @@ import { untilDrainMoved } from "../volume/move-wait.ts";
 import { changeNode } from "./change.ts";
 import { untilRoutersDrained } from "./drain-routers.ts";
 import { untilDrained } from "./drain-wait.ts";
-import { nodeRef } from "./ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 
 export interface DrainOptions {
   readonly force?: boolean;

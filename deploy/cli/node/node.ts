@@ -13,7 +13,7 @@ import { drainNodes } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
 import { listNodeTasks } from "./ps.ts";
-import { nodeRef } from "./ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { changeRoles } from "./role.ts";
 import { tunnelEntries } from "./tunnel.ts";
 import { updateNode } from "./update.ts";

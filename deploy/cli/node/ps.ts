@@ -4,7 +4,7 @@ import type { Context } from "../context.ts";
 import { filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { type TaskListOptions, printTasks } from "../service/tasks.ts";
-import { nodeRef } from "./ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 
 export async function listNodeTasks(

@@ -9,7 +9,7 @@ import { effectiveSettingsJson, serviceJson } from "../../docker/json/objects.ts
 import { mergeJson } from "../../docker/json/swarm/json-paths.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { nodeRef } from "../node/ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";

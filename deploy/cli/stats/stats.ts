@@ -5,7 +5,7 @@ import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { OTHER_SERVICES } from "../../../proto/model/monitoring/stats.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
-import { nodeRef } from "../node/ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
 import { type ClusterStats, fetchStats, sortEntries } from "./aggregate.ts";
 import { pollStats } from "./live.ts";

@@ -8,7 +8,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
-import { nodeRef } from "../node/ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [

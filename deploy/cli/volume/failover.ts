@@ -6,7 +6,7 @@ import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.
 import { printDuration } from "../../../proto/base/units.ts";
 import type { FailoverVolumeResponse, GetFailoverResponse } from "../../../proto/gen/volumes.ts";
 import { type Context, print, warn } from "../context.ts";
-import { nodeRef } from "../node/ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 
 const POLL_MS = 200;
 const WAIT_MAX_MS = 600_000;

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { isInPlace, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
 import { type Context, print } from "../context.ts";
-import { nodeRef } from "../node/ref.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { movePlanText } from "./move-text.ts";
 import { untilMoved } from "./move-wait.ts";
 

@@ -8,7 +8,7 @@ import { type RestoreTestRequest, RestoreTestRun } from "../../../../proto/gen/r
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { type Context, print } from "../../context.ts";
-import { nodeRef } from "../../node/ref.ts";
+import { nodeRef } from "../../../client/operations/node/ref.ts";
 import { warnAll } from "../cluster.ts";
 import { REPOSITORY_TIMEOUT_MS, follow } from "./progress.ts";
 import type { RestoreOptions } from "./restore.ts";

@@ -7,7 +7,7 @@ import { VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/g
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { nodeRef } from "../../node/ref.ts";
+import { nodeRef } from "../../../client/operations/node/ref.ts";
 import { warnAll } from "../cluster.ts";
 import { withChosenBackup } from "./choose.ts";
 import { ago } from "./list.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drainView } from "../../../../../deploy/cli/node/drain-view.ts";
+import { drainView } from "../../../../../deploy/client/operations/node/drain-view.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { makeTask } from "../../../../support/fixtures/tasks.ts";

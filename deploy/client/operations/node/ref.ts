@@ -1,12 +1,12 @@
 // Resolves the node references that users type.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
-import type { Context } from "../context.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { OperationClient } from "../../operation.ts";
 
 /** "self" is the node the command runs on. */
-export async function nodeRef(context: Context, ref: string): Promise<string> {
+export async function nodeRef(client: OperationClient, ref: string): Promise<string> {
   if (ref !== "self") return ref;
-  const info = await (await context.local()).info({}, { signal: context.signal });
+  const info = await (await client.local()).info({}, { signal: client.signal });
   if (info.nodeId === "")
     throw new SwarmError(
       "FailedPrecondition",

@@ -1,12 +1,12 @@
 // Computes the remaining work of a drain and what blocks it. Pure.
 
-import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../proto/model/service/move-plan.ts";
-import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { mayBeDraining } from "../../../proto/model/routes/drain.ts";
-import { taskName } from "../../../proto/model/task/name.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
-import { volumeErrorOf } from "../../../proto/model/volume/wait.ts";
-import { awaitsPorts } from "../../../proto/model/routes/closed-ports.ts";
+import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../../proto/model/service/move-plan.ts";
+import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { mayBeDraining } from "../../../../proto/model/routes/drain.ts";
+import { taskName } from "../../../../proto/model/task/name.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
+import { awaitsPorts } from "../../../../proto/model/routes/closed-ports.ts";
 
 /** After this many consecutive failures, a replacement task is not expected to start. */
 const FAILURES_MAX = 3;
