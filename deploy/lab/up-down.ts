@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { demoImage } from "../packaging/demo-image/path.ts";
+import { demoImage } from "./demo-image.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
 import { createSwitch, connectNode, removeNamespaces, siteNamespaces } from "./network.ts";

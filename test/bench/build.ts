@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { containersTool } from "../build/support/podman.ts";

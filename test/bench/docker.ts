@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { json } from "node:stream/consumers";
-import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { ApiClient } from "../support/servers/api-client.ts";
 import type { Bench } from "./main.ts";

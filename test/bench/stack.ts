@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { systemClock } from "../../proto/base/clock.ts";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { delimiter, dirname } from "node:path";
 import { test } from "node:test";
-import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { cgroupRoot, labNodePaths } from "../../deploy/lab/lab.ts";
 import { DEMO, NetworkProbes, urlOf } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { hostname } from "node:os";
 import { test } from "node:test";
-import { demoImage } from "../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { Docker } from "../bench/support/docker.ts";
 import { bound } from "../cluster/support/timeouts.ts";

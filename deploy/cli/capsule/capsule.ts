@@ -8,7 +8,8 @@ import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
-import { capsuleJson, endText, prettyCapsule } from "./format.ts";
+import { capsuleJson, prettyCapsule } from "./format.ts";
+import { endText } from "../../client/describe/service/summary.ts";
 
 interface ListFlags {
   readonly filter?: readonly string[];

@@ -1,15 +1,9 @@
 // Formats a capsule as JSON or readable text. Pure.
 
-import { signalName } from "../../../proto/base/signals.ts";
+import { endText } from "../../client/describe/service/summary.ts";
 import type { NodeCapsule } from "../../../proto/gen/control.ts";
 import { Capsule, type LogLine } from "../../../proto/gen/streams.ts";
 import { type Json, isoTime } from "../../docker/json/value.ts";
-
-/** For example "exit 3" or "killed by SIGKILL (out of memory)". */
-export function endText({ exitCode, oomKilled, signal }: Pick<Capsule, "exitCode" | "oomKilled" | "signal">): string {
-  const end = signal === 0 ? `exit ${exitCode}` : `killed by ${signalName(signal) ?? `signal ${signal}`}`;
-  return oomKilled ? `${end} (out of memory)` : end;
-}
 
 export function capsuleJson({ capsule = Capsule.create(), nodeId, nodeName }: NodeCapsule): Json {
   return {

@@ -49,7 +49,7 @@ const KINDS: Readonly<Record<string, NameQuery>> = {
   network: async (context) =>
     (await (await context.networks()).list([], { clusterView: false })).map(({ Name }) => Name),
   route: async (context, signal) => {
-    const { fetchRouting } = await import("../route/status.ts");
+    const { fetchRouting } = await import("../../client/queries/routes.ts");
     return (await fetchRouting({ ...context, signal }, [])).sites.map(({ name }) => name);
   },
   user: async (context, signal) => {

@@ -6,7 +6,7 @@ import type { ContainerSummary } from "../../docker/json/responses.ts";
 import { ownName } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { integer } from "./flags/field.ts";

@@ -4,7 +4,7 @@ import { printTimestamp, printEarliestTimestamp } from "../../../proto/base/time
 import { printBytes } from "../../../proto/base/units.ts";
 import type { HistoryGap, HistoryReach } from "../../../proto/gen/past.ts";
 import { isoTime } from "../../docker/json/value.ts";
-import type { Section } from "../format/pretty.ts";
+import type { Section } from "../../client/describe/pretty.ts";
 
 export function gapText({ fromMs, toMs }: HistoryGap): string {
   return `${printTimestamp(fromMs)} to ${printEarliestTimestamp(toMs)}`;

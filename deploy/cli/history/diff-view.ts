@@ -2,7 +2,8 @@
 
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
-import type { ObjectDiff, ObjectEdit, TaskTurnover } from "../../../proto/gen/past.ts";
+import type { ObjectDiff, ObjectEdit } from "../../../proto/gen/past.ts";
+import { tasksText } from "../../client/describe/service/summary.ts";
 
 export function diffText({ change, earlierEdits, edits, fields, name, tasks, type }: ObjectDiff): string {
   const details = [
@@ -16,11 +17,6 @@ export function diffText({ change, earlierEdits, edits, fields, name, tasks, typ
 
 function editText({ action, atMs, by, paths }: ObjectEdit): string {
   return `${printTimestamp(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
-}
-
-export function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {
-  const before = runningBefore === runningAfter ? "" : `${runningBefore} -> `;
-  return `tasks: ${before}${runningAfter} running, ${created} created, ${failed} failed`;
 }
 
 export function diffJson(object: ObjectDiff): Record<string, unknown> {

@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload, type ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
-import { demoImage } from "../../packaging/demo-image/path.ts";
+import { demoImage } from "../../lab/demo-image.ts";
 import { type Context, print } from "../context.ts";
 import { addUnsupportedFlags, collect, validatedBy } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";

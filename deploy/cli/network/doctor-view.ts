@@ -1,19 +1,15 @@
 // Formats the result of `network doctor` as a node table with numbered findings, or as JSON. Pure.
 
 import {
-  type DoctorFinding,
   DoctorFinding_Severity,
   type DoctorNode,
   type DoctorPath,
   type NetworkDoctorResponse,
 } from "../../../proto/gen/control.ts";
 import type { Json } from "../../docker/json/value.ts";
-import { count } from "../format/count.ts";
+import { latency, problemsOf, requirementsText, verdictText } from "../../client/describe/network-doctor.ts";
 import { table } from "../format/table.ts";
-
-export function problemsOf({ findings }: NetworkDoctorResponse): readonly DoctorFinding[] {
-  return findings.filter(({ severity }) => severity === DoctorFinding_Severity.PROBLEM);
-}
+import { capitalize } from "../../../proto/base/capitalize.ts";
 
 export function doctorText(found: NetworkDoctorResponse, options: { readonly verbose: boolean }): string {
   const { findings, nodes } = found;
@@ -28,27 +24,9 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
     "\n",
     found.networkMtu === 0 ? "" : `${requirementsText(found)}\n`,
     `${verdictText(found)}\n`,
-    ...problems.map(({ text }, at) => `\n${at + 1}. ${message(text)}\n`),
-    ...notes.map(({ text }) => `\nNote: ${message(text)}\n`),
+    ...problems.map(({ text }, at) => `\n${at + 1}. ${capitalize(text)}\n`),
+    ...notes.map(({ text }) => `\nNote: ${capitalize(text)}\n`),
   ].join("");
-}
-
-export function verdictText(found: NetworkDoctorResponse): string {
-  const { nodes, pathsTried } = found;
-  const problems = problemsOf(found);
-  const requested = nodes.filter(({ silence }) => silence === "").length;
-  const what = `${count(requested, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
-  const verdict = problems.length === 0 ? "No problems found" : `${count(problems.length, "problem")} found`;
-  return `${verdict}: ${what}.`;
-}
-
-export function requirementsText(found: NetworkDoctorResponse): string {
-  const { dataPathPort, ingressEncrypted = false, networkMtu, pathMtuNeeded, wireguardPort } = found;
-  const ports = [
-    ...(ingressEncrypted ? [] : [`VXLAN uses UDP port ${dataPathPort}`]),
-    ...(wireguardPort === undefined ? [] : [`WireGuard uses UDP port ${wireguardPort}`]),
-  ];
-  return `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; ${ports.join(", and ")}.`;
 }
 
 const PATH_HEADINGS = ["FROM", "TO", "VXLAN", "OTHER UDP", "PATH MTU", "LATENCY", "THROUGH VXLAN"];
@@ -101,14 +79,6 @@ function mtuText(mtu: number): string {
   return mtu === 0 ? "-" : String(mtu);
 }
 
-export function latency(us: number | undefined): string {
-  return us === undefined ? "-" : `${(us / 1_000).toFixed(us < 10_000 ? 2 : 0)}ms`;
-}
-
-function message(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
-}
-
 export function doctorJson(found: NetworkDoctorResponse): Json {
   return {
     Problems: problemsOf(found).length,
@@ -120,7 +90,7 @@ export function doctorJson(found: NetworkDoctorResponse): Json {
       Severity: severity === DoctorFinding_Severity.PROBLEM ? "problem" : "note",
       Kind: kind,
       NodeIDs: [...nodeIds],
-      Text: message(text),
+      Text: capitalize(text),
     })),
     Nodes: found.nodes.map((node) => ({
       ID: node.id,

@@ -3,15 +3,13 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
-import { doctorJson, doctorText, problemsOf } from "./doctor-view.ts";
+import { doctorJson, doctorText } from "./doctor-view.ts";
+import { NETWORK_DOCTOR_MS, problemsOf } from "../../client/describe/network-doctor.ts";
 
 export interface DoctorFlags {
   readonly format: string;
   readonly verbose?: boolean;
 }
-
-/** Long enough for a hundred nodes that cannot reach each other. */
-export const NETWORK_DOCTOR_MS = 180_000;
 
 export async function diagnoseNetworks(context: Context, { format, verbose }: DoctorFlags): Promise<void> {
   if (format !== "table" && format !== "json")

@@ -3,7 +3,7 @@
 import type { ListedNetwork } from "../../docker/json/network.ts";
 import { listClusterNetworks } from "../../client/api/networks.ts";
 import type { Context } from "../context.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 

@@ -8,8 +8,8 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
 import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
-import { capitalize } from "../format/capitalize.ts";
-import { labelTexts } from "../format/labels.ts";
+import { capitalize } from "../../../proto/base/capitalize.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 

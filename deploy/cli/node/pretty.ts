@@ -7,9 +7,9 @@ import { printResource } from "../../../proto/model/service/generic-resource.ts"
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { ENGINE_PACKAGES, type VolumeEngine } from "../../../proto/model/volume/jobs.ts";
 import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/json/objects.ts";
-import { capitalize } from "../format/capitalize.ts";
-import { labelTexts } from "../format/labels.ts";
-import { type Section, pretty } from "../format/pretty.ts";
+import { capitalize } from "../../../proto/base/capitalize.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
+import { type Section, pretty } from "../../client/describe/pretty.ts";
 
 export function prettyNode(node: NormalizedNode, entry?: TunnelEntry): string {
   const { description, managerStatus } = node;

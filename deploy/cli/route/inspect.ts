@@ -7,7 +7,7 @@ import { findSite, printRoute } from "../../../proto/model/routes/text.ts";
 import { routeJson } from "../../docker/json/route.ts";
 import { type Json, isoTime } from "../../docker/json/value.ts";
 import type { Context } from "../context.ts";
-import { pretty } from "../format/pretty.ts";
+import { pretty } from "../../client/describe/pretty.ts";
 import { inspectObjects } from "../inspect.ts";
 import {
   type Routing,
@@ -20,7 +20,7 @@ import {
   ownerName,
   sourceName,
   stateName,
-} from "./status.ts";
+} from "../../client/queries/routes.ts";
 
 type Found = Pick<Routing, "routers"> & { readonly site: Site };
 

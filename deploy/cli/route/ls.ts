@@ -16,7 +16,7 @@ import {
   ownerName,
   sourceName,
   stateName,
-} from "./status.ts";
+} from "../../client/queries/routes.ts";
 
 const WARNINGS_MAX = 10;
 

@@ -9,7 +9,14 @@ import { CertificateStatus, CertificateStatus_State as State, type RouterStatus 
 import { DNS_LIMITS_MS } from "../../../proto/model/routes/acme-dns.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Routing, type Site, closedTaskLines, errorOf, fetchRouting, isReady } from "./status.ts";
+import {
+  type Routing,
+  type Site,
+  closedTaskLines,
+  errorOf,
+  fetchRouting,
+  isReady,
+} from "../../client/queries/routes.ts";
 
 const POLL_MS = 250;
 /** How long each kind of obstacle may last. A reported failure can be from before the change, so it gets a little time. */

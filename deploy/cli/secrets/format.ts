@@ -6,9 +6,9 @@ import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
 import type { FileKindName } from "../../../proto/model/secrets/files.ts";
 import { normalizeFile } from "../../../proto/model/objects.ts";
 import { isoTime } from "../../docker/json/value.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import type { Columns, Row } from "../format/list.ts";
-import { pretty } from "../format/pretty.ts";
+import { pretty } from "../../client/describe/pretty.ts";
 
 export function columnsOf(noun: FileKindName): Columns {
   const driver: Columns = noun === "secret" ? [["DRIVER", "Driver"]] : [];

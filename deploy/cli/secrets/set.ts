@@ -9,7 +9,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { untilApplied } from "../route/wait.ts";
 import { converge } from "../service/progress.ts";
-import { count } from "../format/count.ts";
+import { count } from "../../../proto/base/count.ts";
 
 export interface SetOptions {
   readonly detach?: boolean;

@@ -14,7 +14,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { parseIntegerFlag } from "../options.ts";
-import { networkNameResolver } from "./flags/network.ts";
+import { networkNameResolver } from "../../client/queries/network-names.ts";
 
 const COLUMNS: Columns = [
   ["REVISION", "Revision"],

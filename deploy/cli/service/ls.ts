@@ -1,12 +1,11 @@
 // `tsswarm service ls`.
 
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
-import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { type NormalizedServiceSpec, normalizeService } from "../../../proto/model/objects.ts";
-import type { TaskCounts } from "../../../proto/model/service/counts.ts";
-import { completionsOf, isJob, modeOf } from "../../../proto/model/service/mode.ts";
+import { portText, replicasText } from "../../client/describe/service/summary.ts";
+import { normalizeService } from "../../../proto/model/objects.ts";
+import { modeOf } from "../../../proto/model/service/mode.ts";
 import { shortImageName } from "../../../proto/model/image/service-image.ts";
-import { effectivePorts, protocolName } from "../../../proto/model/network/port.ts";
+import { effectivePorts } from "../../../proto/model/network/port.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
@@ -50,23 +49,4 @@ export function printServices(context: Context, services: readonly ServiceWithCo
   });
   rows.sort((a, b) => ((a["Name"] ?? "") < (b["Name"] ?? "") ? -1 : 1));
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
-}
-
-/** "2/3", followed by a job's completions or the limit per node. */
-export function replicasText(
-  spec: NormalizedServiceSpec,
-  { completedTasks, desiredTasks, runningTasks }: TaskCounts,
-): string {
-  const { maxReplicasPerNode: perNode } = spec.task.placement;
-  const running = `${runningTasks}/${desiredTasks}`;
-  const most = perNode > 0 ? ` (max ${perNode} per node)` : "";
-  const done = ` (${completedTasks}/${completionsOf(spec) ?? desiredTasks + completedTasks} completed)`;
-  return `${running}${isJob(spec) ? done : most}`;
-}
-
-/** `*:8080->80/tcp`, or `8080->80/tcp (host)` in host mode. */
-export function portText(port: PortConfig): string {
-  const host = port.publishMode === PortConfig_PublishMode.HOST;
-  const published = port.publishedPort === 0 ? "*" : String(port.publishedPort);
-  return `${host ? "" : "*:"}${published}->${port.targetPort}/${protocolName(port.protocol)}${host ? " (host)" : ""}`;
 }

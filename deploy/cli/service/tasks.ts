@@ -21,8 +21,9 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
-import { SHORT_ID, portText } from "./ls.ts";
+import { SHORT_ID } from "./ls.ts";
 import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
+import { portText } from "../../client/describe/service/summary.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];

@@ -4,7 +4,7 @@ import { systemClock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { StatsRequest } from "../../../proto/gen/figures.ts";
 import type { Context } from "../context.ts";
-import { type ClusterStats, fetchStats } from "./aggregate.ts";
+import { type ClusterStats, fetchStats } from "../../client/queries/stats.ts";
 
 const EVERY_MS = 2_000;
 

@@ -4,7 +4,7 @@ import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
-import type { StatsEntry } from "./aggregate.ts";
+import type { StatsEntry } from "../../client/queries/stats.ts";
 import { TRAFFIC_COLUMNS, trafficRow } from "./traffic.ts";
 
 /** The columns after the name, most important first. */

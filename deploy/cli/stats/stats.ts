@@ -7,9 +7,9 @@ import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
-import { type ClusterStats, fetchStats, sortEntries } from "./aggregate.ts";
+import { type ClusterStats, fetchStats, sortEntries } from "../../client/queries/stats.ts";
 import { pollStats } from "./live.ts";
-import { type RangeFlags, rangeOf } from "./range.ts";
+import { type RangeFlags, rangeOf } from "../../client/queries/stats-range.ts";
 import { NODE_COLUMNS, nodeRow, serviceColumns, serviceRow } from "./rows.ts";
 import { showsTraffic } from "./traffic.ts";
 

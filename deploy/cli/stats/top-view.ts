@@ -5,7 +5,7 @@ import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { totalUsage } from "../../../proto/model/monitoring/stats.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
-import type { StatsEntry, ClusterStats } from "./aggregate.ts";
+import type { StatsEntry, ClusterStats } from "../../client/queries/stats.ts";
 import { NODE_COLUMNS, nodeRow, serviceColumns, serviceRow } from "./rows.ts";
 import { type Sort, SORT_VALUES } from "./sort.ts";
 import { showsTraffic } from "./traffic.ts";

@@ -5,7 +5,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
 import { releaseInput, terminalSize } from "../terminal.ts";
-import { type ClusterStats, fetchStats } from "./aggregate.ts";
+import { type ClusterStats, fetchStats } from "../../client/queries/stats.ts";
 import { pollStats } from "./live.ts";
 import type { Sort } from "./sort.ts";
 import { topLines } from "./top-view.ts";

@@ -5,7 +5,7 @@ import { trafficSummary } from "../../../proto/model/monitoring/traffic.ts";
 import { latencyText } from "../../../proto/model/routes/latency.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
-import type { StatsEntry } from "./aggregate.ts";
+import type { StatsEntry } from "../../client/queries/stats.ts";
 
 export const TRAFFIC_COLUMNS: Columns = [
   ["REQ/s", "Requests"],

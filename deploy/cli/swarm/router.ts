@@ -14,7 +14,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
-import { fetchRouting } from "../route/status.ts";
+import { fetchRouting } from "../../client/queries/routes.ts";
 import { untilApplied } from "../route/wait.ts";
 
 export interface RouterOptions {

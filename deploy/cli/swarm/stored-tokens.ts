@@ -8,7 +8,7 @@ import { JOIN_TOKENS } from "../../../proto/model/features.ts";
 import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
 import { type Context, print } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";

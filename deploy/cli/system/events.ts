@@ -7,7 +7,7 @@ import { compileTemplate } from "../../../proto/base/template.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Period, periodQuery } from "../period.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { collectFilter, filtersOf } from "../options.ts";
 
 /** Docker's templates and its JSON use different names for these fields. */

@@ -6,11 +6,12 @@ import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/g
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { hostInfoJson, localNodeState, membershipJson } from "../../docker/json/info.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Section, pretty } from "../format/pretty.ts";
+import { type Section, pretty } from "../../client/describe/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { redisJson, redisSection } from "./redis.ts";
 import { reachJson, reachSection } from "../history/coverage.ts";
-import { clusterSettings, settingsJson, settingsSections } from "./settings.ts";
+import { settingsJson, settingsSections } from "./settings.ts";
+import { clusterSettings } from "../../client/queries/cluster-settings.ts";
 
 export function addInfo(command: Command, context: Context): void {
   command

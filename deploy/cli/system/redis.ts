@@ -2,7 +2,7 @@
 
 import { NS_PER_MS, printDuration } from "../../../proto/base/units.ts";
 import type { RedisStatus } from "../../../proto/gen/redis.ts";
-import type { Section } from "../format/pretty.ts";
+import type { Section } from "../../client/describe/pretty.ts";
 
 export function redisSection({
   address,

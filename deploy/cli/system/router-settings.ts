@@ -5,7 +5,7 @@ import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { redirectsOf } from "../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../proto/model/routes/text.ts";
-import type { Section } from "../format/pretty.ts";
+import type { Section } from "../../client/describe/pretty.ts";
 
 export function routerSections(config: RouterConfig | undefined): readonly Section[] {
   if (config === undefined) return [];

@@ -1,7 +1,6 @@
 // Formats the cluster's settings for `tsswarm info` on managers. It uses Docker's labels where they exist, and defaults
 // for unset values.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.ts";
 import type { AcmeConfig } from "../../../proto/gen/route-specs.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -11,25 +10,8 @@ import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import { swarmSettingsJson } from "../../docker/json/swarm/swarm-settings.ts";
-import type { Context } from "../context.ts";
-import type { Section } from "../format/pretty.ts";
+import type { Section } from "../../client/describe/pretty.ts";
 import { routerJson, routerSections } from "./router-settings.ts";
-
-/** Short, so that `info` still responds when there is no leader. */
-const WAIT_MS = 2_000;
-
-/** Returns undefined if no leader responds. */
-export async function clusterSettings(context: Pick<Context, "control" | "signal">): Promise<ClusterSpec | undefined> {
-  try {
-    const control = await context.control();
-    return (await control.getCluster({}, { signal: context.signal, timeoutMs: WAIT_MS })).spec;
-  } catch (error) {
-    // InvalidArgument: with --at, the history of an older daemon does not answer this call.
-    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition", "InvalidArgument"))
-      return undefined;
-    throw error;
-  }
-}
 
 type Setting =
   | "taskHistoryLimit"

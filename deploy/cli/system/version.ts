@@ -5,7 +5,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { VersionResponse } from "../../../proto/gen/local.ts";
 import { VERSION } from "../../version.ts";
 import { type Context, print, warn } from "../context.ts";
-import { type Section, pretty } from "../format/pretty.ts";
+import { type Section, pretty } from "../../client/describe/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 
 export function addVersion(command: Command, context: Context): void {

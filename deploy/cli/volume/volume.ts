@@ -8,7 +8,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { labelTexts } from "../format/labels.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";

@@ -11,7 +11,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "deploy/cli/doctor/doctor.ts": STAND_INS,
   "deploy/cli/lab/lab.ts": STAND_INS,
   "deploy/cli/system/run-daemon.ts": STAND_INS,
-  "deploy/packaging/demo-image/path.ts": STAND_INS,
+  "deploy/lab/demo-image.ts": STAND_INS,
   // `cp` needs only the tar reader, which makes no system calls.
   "native/index.ts": "native/tar/tar-reader.ts",
 };

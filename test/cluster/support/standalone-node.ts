@@ -1,6 +1,6 @@
 // A lab with one standalone node, the demo images and a Docker API client.
 
-import { demoImage } from "../../../deploy/packaging/demo-image/path.ts";
+import { demoImage } from "../../../deploy/lab/demo-image.ts";
 import { loadImage } from "../../../deploy/lab/cluster.ts";
 import { nodeOf, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { startNodes } from "../../../deploy/lab/up-down.ts";

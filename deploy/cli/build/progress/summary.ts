@@ -4,7 +4,7 @@ import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { Step } from "./steps.ts";
-import { count } from "../../format/count.ts";
+import { count } from "../../../../proto/base/count.ts";
 
 const LINES_AROUND = 2;
 

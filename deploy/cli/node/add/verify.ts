@@ -8,8 +8,7 @@ import { ManagerStatus_Reachability, NodeStatus_State } from "../../../../proto/
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { type Context, warn } from "../../context.ts";
-import { NETWORK_DOCTOR_MS } from "../../network/doctor.ts";
-import { problemsOf } from "../../network/doctor-view.ts";
+import { NETWORK_DOCTOR_MS, problemsOf } from "../../../client/describe/network-doctor.ts";
 import { CALL_MS, detail } from "./steps.ts";
 
 export interface Wait {

@@ -4,8 +4,6 @@ import { parseCsvFields } from "../../../../proto/base/csv.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { parsePair } from "../../../../proto/fields/text-forms.ts";
 import { NetworkAttachmentConfig } from "../../../../proto/gen/specs.ts";
-import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { Context } from "../../context.ts";
 import type { FlagValues, ListFlag } from "./types.ts";
 
@@ -64,22 +62,4 @@ export async function withNetworkIds(context: Context, given: FlagValues): Promi
     return network?.id ?? "";
   });
   return { ...given, networkRm: await Promise.all(ids) };
-}
-
-/** Returns a function that replaces the network IDs in a spec with names. */
-export async function networkNameResolver(
-  context: Context,
-): Promise<(spec: NormalizedServiceSpec) => NormalizedServiceSpec> {
-  const control = await context.control();
-  const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal: context.signal }));
-  const names = new Map(networks.map(({ id, spec }) => [id, spec?.name]));
-  return (spec) => withNetworkNames(spec, (id) => names.get(id));
-}
-
-export function withNetworkNames(
-  spec: NormalizedServiceSpec,
-  nameOf: (id: string) => string | undefined,
-): NormalizedServiceSpec {
-  const networks = spec.task.networks.map((each) => ({ ...each, target: nameOf(each.target) ?? each.target }));
-  return { ...spec, task: { ...spec.task, networks } };
 }

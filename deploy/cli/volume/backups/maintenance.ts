@@ -9,7 +9,7 @@ import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { count } from "../../format/count.ts";
+import { count } from "../../../../proto/base/count.ts";
 import { parseIntegerFlag } from "../../options.ts";
 
 const NAMES_HELP = "Destinations (default: all)";

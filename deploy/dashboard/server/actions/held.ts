@@ -6,7 +6,7 @@ import { specDifferences } from "../../../../proto/model/service/spec-diff.ts";
 import { isRollback, isUpdateHeld } from "../../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
 import type { Context } from "../../../cli/context.ts";
-import { networkNameResolver } from "../../../cli/service/flags/network.ts";
+import { networkNameResolver } from "../../../client/queries/network-names.ts";
 import type { Action } from "../../api/actions.ts";
 
 /** Returns the changes of the held update that the action lets continue. `isChange` is false if it changes no setting. */

@@ -6,7 +6,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import type { Method } from "../../../../proto/rpc/methods.ts";
-import { controlAt } from "../../../cli/history/context-at.ts";
+import { controlAt } from "../../../client/queries/history.ts";
 import type { Params } from "../../api/protocol.ts";
 import type { ViewContext, ViewHandler } from "../handlers.ts";
 import { scoped } from "./connection.ts";

@@ -6,7 +6,7 @@ import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import type { DaemonClient } from "../../../client/client.ts";
-import { controlAt } from "../../../cli/history/context-at.ts";
+import { controlAt } from "../../../client/queries/history.ts";
 import { Replica, type Snapshot } from "./snapshot.ts";
 
 const READ_MS = 30_000;

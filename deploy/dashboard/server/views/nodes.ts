@@ -7,7 +7,7 @@ import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { printResource } from "../../../../proto/model/service/generic-resource.ts";
 import { isTerminal } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { labelTexts } from "../../../cli/format/labels.ts";
+import { labelTexts } from "../../../client/describe/labels.ts";
 import type { NodeDetails, NodeViews, Reservation } from "../../api/nodes.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";

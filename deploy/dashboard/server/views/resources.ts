@@ -1,6 +1,6 @@
 // Serves the views of networks, volumes, secrets and configs.
 
-import { NETWORK_DOCTOR_MS } from "../../../cli/network/doctor.ts";
+import { NETWORK_DOCTOR_MS } from "../../../client/describe/network-doctor.ts";
 import type { ResourceStreams, ResourceViews } from "../../api/resources.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
 import { doctorReport } from "./resources/doctor.ts";

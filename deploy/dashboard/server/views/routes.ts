@@ -2,7 +2,7 @@
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
-import { type Routing, routingOf } from "../../../cli/route/status.ts";
+import { type Routing, routingOf } from "../../../client/queries/routes.ts";
 import type { RouteViews } from "../../api/routes.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewContext, ViewHandlers } from "../handlers.ts";

@@ -1,6 +1,6 @@
 // Serves the views of the service pages.
 
-import { clusterSettings } from "../../../cli/system/settings.ts";
+import { clusterSettings } from "../../../client/queries/cluster-settings.ts";
 import type { ServiceViews } from "../../api/services.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { findService, requireService } from "./services/find.ts";

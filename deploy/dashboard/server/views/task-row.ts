@@ -6,7 +6,7 @@ import { nodeName } from "../../../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isTerminal, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { capitalize } from "../../../cli/format/capitalize.ts";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
 import type { Status, TaskRow } from "../../api/common.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 

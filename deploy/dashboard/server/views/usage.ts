@@ -6,8 +6,8 @@ import type { StatsRequest, Traffic, Usage } from "../../../../proto/gen/figures
 import { OTHER_SERVICES, totalUsage } from "../../../../proto/model/monitoring/stats.ts";
 import { trafficSummary } from "../../../../proto/model/monitoring/traffic.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { type ClusterStats, type StatsEntry, fetchStats } from "../../../cli/stats/aggregate.ts";
-import { rangeOf } from "../../../cli/stats/range.ts";
+import { type ClusterStats, type StatsEntry, fetchStats } from "../../../client/queries/stats.ts";
+import { rangeOf } from "../../../client/queries/stats-range.ts";
 import type { NodeUsage, Sample, UsageRange, UsageSubject, UsageViews } from "../../api/usage.ts";
 import type { ViewContext, ViewHandlers } from "../handlers.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Routing, routingOf } from "../../../../deploy/cli/route/status.ts";
+import { type Routing, routingOf } from "../../../../deploy/client/queries/routes.ts";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { ROUTE_VIEWS } from "../../../../deploy/dashboard/server/views/routes.ts";

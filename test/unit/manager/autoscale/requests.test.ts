@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { prettyService } from "../../../../deploy/cli/service/pretty/pretty.ts";
+import { prettyService } from "../../../../deploy/client/describe/service/pretty.ts";
 import { serviceProgress } from "../../../../deploy/client/operations/service/progress/convergence.ts";
 import { commitEvents } from "../../../../manager/events/commit-events.ts";
 import type { ClusterEvent } from "../../../../proto/gen/events.ts";

@@ -5,7 +5,7 @@ import { nodeDown } from "../../../../../proto/model/monitoring/conditions.ts";
 import { nodeName } from "../../../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../../../proto/model/objects.ts";
 import { isServing } from "../../../../../proto/model/task/state.ts";
-import { labelTexts } from "../../../../cli/format/labels.ts";
+import { labelTexts } from "../../../../client/describe/labels.ts";
 import { availabilityName, roleName } from "../../../../docker/json/objects.ts";
 import type { Status } from "../../../api/common.ts";
 import type { NodeRow } from "../../../api/nodes.ts";

@@ -3,8 +3,8 @@
 import type { DoctorNode, DoctorPath, NetworkDoctorResponse } from "../../../../../proto/gen/control.ts";
 import { vxlanOverhead } from "../../../../../proto/model/network/driver.ts";
 import { DOCTOR_PATHS_MAX } from "../../../../../proto/model/network/path-check.ts";
-import { capitalize } from "../../../../cli/format/capitalize.ts";
-import { latency, problemsOf, requirementsText, verdictText } from "../../../../cli/network/doctor-view.ts";
+import { capitalize } from "../../../../../proto/base/capitalize.ts";
+import { latency, problemsOf, requirementsText, verdictText } from "../../../../client/describe/network-doctor.ts";
 import type { DoctorReport, MatrixRow, PathKind } from "../../../api/resources.ts";
 import { byName } from "../../../api/order.ts";
 

@@ -5,7 +5,7 @@ import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { FILE_KINDS, FILE_KIND_NAMES, targetPath } from "../../../../../proto/model/secrets/files.ts";
 import { specStillNeeded } from "../../../../../proto/model/service/working-spec.ts";
 import { wantsToRun } from "../../../../../proto/model/task/state.ts";
-import { labelTexts } from "../../../../cli/format/labels.ts";
+import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";

@@ -7,7 +7,7 @@ import { effectivePorts, isIngressPort, protocolName } from "../../../../../prot
 import { addressesOn, usesNetwork } from "../../../../../proto/model/network/users.ts";
 import { nodeName } from "../../../../../proto/model/node-name.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../../../proto/model/objects.ts";
-import { labelTexts } from "../../../../cli/format/labels.ts";
+import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { NetworkDetail, NetworkRow, NetworkUsage, PortRow } from "../../../api/resources.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";

@@ -1,6 +1,6 @@
 // Lists the certificates, routers and routes that need attention, worst first. Pure.
 
-import type { Routing } from "../../../../cli/route/status.ts";
+import type { Routing } from "../../../../client/queries/routes.ts";
 import type { AttentionItem } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import { certificateInfo } from "./rows.ts";

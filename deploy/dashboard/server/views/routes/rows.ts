@@ -10,7 +10,7 @@ import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { hostProblem, pathProblem } from "../../../../../proto/model/routes/hosts.ts";
 import { isRedirect, routesOf, siteName } from "../../../../../proto/model/routes/routes.ts";
 import { routeOptions } from "../../../../../proto/model/routes/text.ts";
-import { type Routing, type Site, errorOf, hasTasks, isReady } from "../../../../cli/route/status.ts";
+import { type Routing, type Site, errorOf, hasTasks, isReady } from "../../../../client/queries/routes.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CertificateInfo, RouteList, RouteRow, RouterRow } from "../../../api/routes.ts";

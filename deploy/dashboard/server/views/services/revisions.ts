@@ -4,7 +4,7 @@ import { shortImageName } from "../../../../../proto/model/image/service-image.t
 import { type NormalizedService, normalizeRevision } from "../../../../../proto/model/objects.ts";
 import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
-import { withNetworkNames } from "../../../../cli/service/flags/network.ts";
+import { withNetworkNames } from "../../../../client/queries/network-names.ts";
 import type { ServiceRevisions } from "../../../api/services.ts";
 import type { ViewContext } from "../../handlers.ts";
 

@@ -10,9 +10,9 @@ import { isJob, modeOf, scheduleOf } from "../../../../../proto/model/service/mo
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isUpdateInProgress } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
-import { labelTexts } from "../../../../cli/format/labels.ts";
-import { portText, replicasText } from "../../../../cli/service/ls.ts";
-import { scheduleText } from "../../../../cli/service/pretty/mode.ts";
+import { labelTexts } from "../../../../client/describe/labels.ts";
+import { portText, replicasText } from "../../../../client/describe/service/summary.ts";
+import { scheduleText } from "../../../../client/describe/service/mode.ts";
 import type { Status } from "../../../api/common.ts";
 import type { JobSummary, ServiceRow, ServiceSummary } from "../../../api/services.ts";
 import type { ViewContext } from "../../handlers.ts";

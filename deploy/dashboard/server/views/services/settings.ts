@@ -2,9 +2,9 @@
 
 import type { ClusterSpec } from "../../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../../proto/model/objects.ts";
-import { type Section, isLines } from "../../../../cli/format/pretty.ts";
-import { withNetworkNames } from "../../../../cli/service/flags/network.ts";
-import { serviceSections } from "../../../../cli/service/pretty/pretty.ts";
+import { type Section, isLines } from "../../../../client/describe/pretty.ts";
+import { withNetworkNames } from "../../../../client/queries/network-names.ts";
+import { serviceSections } from "../../../../client/describe/service/pretty.ts";
 import type { ServiceSettings, Setting } from "../../../api/services.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 

@@ -5,7 +5,7 @@ import { normalizeService } from "../../../../../proto/model/objects.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { ObjectDiff } from "../../../../../proto/gen/past.ts";
-import { tasksText } from "../../../../cli/history/diff-view.ts";
+import { tasksText } from "../../../../client/describe/service/summary.ts";
 import type { Status } from "../../../api/common.ts";
 import type { Change, Changes, ClusterSummary } from "../../../api/timeline.ts";
 import type { ViewContext } from "../../handlers.ts";

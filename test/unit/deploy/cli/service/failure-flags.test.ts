@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSpec } from "../../../../../deploy/cli/service/create.ts";
-import { prettyService } from "../../../../../deploy/cli/service/pretty/pretty.ts";
+import { prettyService } from "../../../../../deploy/client/describe/service/pretty.ts";
 import { disconnectNote } from "../../../../../deploy/cli/service/tasks.ts";
 import { updatedSpec } from "../../../../../deploy/cli/service/update.ts";
 import { serviceSpecJson } from "../../../../../deploy/docker/json/spec.ts";

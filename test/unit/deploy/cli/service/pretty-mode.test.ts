@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pretty } from "../../../../../deploy/cli/format/pretty.ts";
-import { prettyService } from "../../../../../deploy/cli/service/pretty/pretty.ts";
-import { modeSections } from "../../../../../deploy/cli/service/pretty/mode.ts";
+import { pretty } from "../../../../../deploy/client/describe/pretty.ts";
+import { prettyService } from "../../../../../deploy/client/describe/service/pretty.ts";
+import { modeSections } from "../../../../../deploy/client/describe/service/mode.ts";
 import { JobStatus, Service } from "../../../../../proto/gen/objects.ts";
 import { CronSchedule, CronSchedule_Concurrency, ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import { normalizeService } from "../../../../../proto/model/objects.ts";

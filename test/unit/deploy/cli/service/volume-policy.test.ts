@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSpec } from "../../../../../deploy/cli/service/create.ts";
-import { prettyService } from "../../../../../deploy/cli/service/pretty/pretty.ts";
+import { prettyService } from "../../../../../deploy/client/describe/service/pretty.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { effectiveSettingsJson } from "../../../../../deploy/docker/json/objects.ts";
 import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";

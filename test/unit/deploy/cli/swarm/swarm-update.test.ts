@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pretty } from "../../../../../deploy/cli/format/pretty.ts";
+import { pretty } from "../../../../../deploy/client/describe/pretty.ts";
 import { settingsJson, settingsSections } from "../../../../../deploy/cli/system/settings.ts";
 import { changedCluster } from "../../../../../deploy/cli/swarm/update.ts";
 import { ClusterSpec } from "../../../../../proto/gen/specs.ts";

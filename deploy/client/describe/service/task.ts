@@ -18,8 +18,8 @@ import { imageWithDigest } from "../../../../proto/model/image/service-image.ts"
 import { restartPolicyOf } from "../../../../proto/model/service/mode.ts";
 import { describeSeccomp } from "../../../../proto/model/task/seccomp.ts";
 import { swapOf } from "../../../../proto/model/task/swap.ts";
-import { labelTexts } from "../../format/labels.ts";
-import type { Section } from "../../format/pretty.ts";
+import { labelTexts } from "../labels.ts";
+import type { Section } from "../pretty.ts";
 import { type FieldLines, fieldLines, ordered } from "./fields.ts";
 
 export function taskLines(spec: NormalizedServiceSpec): FieldLines {

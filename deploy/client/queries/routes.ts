@@ -13,8 +13,8 @@ import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { ROUTES } from "../../../proto/model/routes/features.ts";
 import { closedPortsText } from "../../../proto/model/routes/closed-ports.ts";
 import { isRedirect, siteName } from "../../../proto/model/routes/routes.ts";
-import type { Context } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
+import type { OperationClient } from "../operation.ts";
+import { requireFeature } from "../compatibility.ts";
 
 /** One host of a route. */
 export interface Site {
@@ -31,11 +31,11 @@ export interface Routing {
 }
 
 /** No IDs mean all routes. */
-export async function fetchRouting(context: Context, serviceIds: readonly string[]): Promise<Routing> {
-  const control = await context.control();
-  const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: context.signal })).catch(
+export async function fetchRouting(client: OperationClient, serviceIds: readonly string[]): Promise<Routing> {
+  const control = await client.control();
+  const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: client.signal })).catch(
     async (error: unknown) => {
-      if (isSwarmError(error, "FailedPrecondition")) await requireFeature(context, ROUTES);
+      if (isSwarmError(error, "FailedPrecondition")) await requireFeature(client, ROUTES);
       throw error;
     },
   );

@@ -2,7 +2,7 @@
 
 import { type Figures, StatsRequest, type StatsMessage, Usage } from "../../../proto/gen/figures.ts";
 import { UsageSums, totalUsage, sumsByName } from "../../../proto/model/monitoring/stats.ts";
-import type { Context } from "../context.ts";
+import type { OperationClient } from "../operation.ts";
 
 /** The data of one row. */
 export interface StatsEntry {
@@ -25,11 +25,11 @@ export interface ClusterStats extends Readonly<Record<"nodes" | "services" | "ta
 const collator = new Intl.Collator("en", { numeric: true });
 
 export async function fetchStats(
-  context: Pick<Context, "control" | "signal">,
+  client: Pick<OperationClient, "control" | "signal">,
   request: Partial<StatsRequest>,
 ): Promise<ClusterStats> {
-  const control = await context.control();
-  const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: context.signal }));
+  const control = await client.control();
+  const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: client.signal }));
   const timeOf = ({ atMs }: Figures): number => (request.range === undefined ? 0 : atMs);
   const steps = messages.flatMap((message) =>
     [...Map.groupBy(message.figures, timeOf)].map(([atMs, parts]) => {

@@ -4,6 +4,6 @@ import { fileURLToPath } from "node:url";
 
 /** The archive in dist/, whether this code runs from source or from the bundle. */
 export function demoImage(): string {
-  const path = import.meta.url.endsWith(".ts") ? "../../../dist/demo-image.tar" : "demo-image.tar";
+  const path = import.meta.url.endsWith(".ts") ? "../../dist/demo-image.tar" : "demo-image.tar";
   return fileURLToPath(new URL(path, import.meta.url));
 }

@@ -1,4 +1,4 @@
-// `tsswarm service inspect --pretty`.
+// Lists a service's settings, for `service inspect --pretty` and the dashboard.
 
 import { humanDuration, printDuration } from "../../../../proto/base/units.ts";
 import { ROLLBACK } from "../../../../proto/fields/rollback.ts";
@@ -25,8 +25,8 @@ import { setsVolumePolicy } from "../../../../proto/model/volume/policy.ts";
 import { backupSchedulesOf, printBackupSchedule } from "../../../../proto/model/volume/backup-schedule.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../../proto/model/routes/text.ts";
-import { labelTexts } from "../../format/labels.ts";
-import { type Section, pretty } from "../../format/pretty.ts";
+import { labelTexts } from "../labels.ts";
+import { type Section, pretty } from "../pretty.ts";
 import { fieldLines, ordered } from "./fields.ts";
 import { modeSections } from "./mode.ts";
 import { taskLines } from "./task.ts";

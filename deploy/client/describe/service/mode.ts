@@ -13,7 +13,7 @@ import {
 } from "../../../../proto/model/service/mode.ts";
 import { isoTime } from "../../../docker/json/value.ts";
 import { policyName } from "../../../docker/json/mode.ts";
-import type { Section } from "../../format/pretty.ts";
+import type { Section } from "../pretty.ts";
 
 const NAMES: Readonly<Record<ServiceMode, string>> = {
   replicated: "Replicated",

@@ -3,7 +3,7 @@
 import { setValue } from "../../../../proto/fields/stored.ts";
 import { type CustomKey, type Rows, type Section, type TypedRow, plainFields } from "../../../../proto/fields/table.ts";
 import { itemsOf, typeOf } from "../../../../proto/fields/values.ts";
-import type { Section as Line } from "../../format/pretty.ts";
+import type { Section as Line } from "../pretty.ts";
 
 /** By field name, in the order of the rows. */
 export type FieldLines = Readonly<Record<string, readonly Line[]>>;
