@@ -18,7 +18,7 @@ import {
 import { BACKUPS } from "../../../../proto/model/volume/features.ts";
 import { type Context, print } from "../../context.ts";
 import { requireFeature } from "../../../client/compatibility.ts";
-import { capitalize } from "../../format/capitalize.ts";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
 import { nodeRef } from "../../../client/operations/node/ref.ts";
 import { warnAll } from "../cluster.ts";
 import { follow, subjectOf } from "./progress.ts";
