@@ -1,11 +1,8 @@
-// Parses --on-volume-unavailable for services and the cluster, and checks that the daemon supports it.
+// Parses --on-volume-unavailable for services and the cluster.
 
 import { parseWord } from "../../proto/fields/text-forms.ts";
-import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
-import { VOLUME_POLICY } from "../../proto/model/features.ts";
-import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume/policy.ts";
-import type { Context } from "./context.ts";
-import { requireFeature } from "../client/compatibility.ts";
+import type { VolumePolicy } from "../../proto/gen/specs.ts";
+import { VOLUME_POLICIES } from "../../proto/model/volume/policy.ts";
 
 type PolicyName = keyof typeof VOLUME_POLICIES;
 
@@ -19,12 +16,4 @@ export function parseVolumePolicy(text: string, choices: readonly PolicyName[]):
     "--on-volume-unavailable",
     Object.fromEntries(choices.map((name) => [name, VOLUME_POLICIES[name]])),
   );
-}
-
-/** An older daemon drops the setting without an error. Throws FailedPrecondition if one of the specs has it and the daemon is too old. */
-export async function checkVolumePolicyKnown(
-  context: Context,
-  specs: readonly (Pick<ServiceSpec, "onVolumeUnavailable"> | undefined)[],
-): Promise<void> {
-  if (specs.some(setsVolumePolicy)) await requireFeature(context, VOLUME_POLICY);
 }

@@ -7,6 +7,7 @@ import type { ContainerClient } from "./api/containers.ts";
 import type { Hijacked } from "./transport/hijacked.ts";
 import type { NetworkClient } from "./api/networks.ts";
 import type { SystemClient } from "./api/system.ts";
+import { withChecks } from "./compatibility.ts";
 import { type Transports, isRemote } from "./transport/transports.ts";
 
 export interface DaemonClient extends Pick<Transports, "local" | "control"> {
@@ -25,7 +26,12 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly daemonArguments: () => Promise<DaemonArguments | undefined>;
 }
 
-export function createDaemonClient(transports: Transports): DaemonClient {
+export function createDaemonClient(unchecked: Transports): DaemonClient {
+  const transports: Transports = {
+    ...unchecked,
+    local: async () => withChecks(await unchecked.local(), unchecked.local),
+    control: async () => withChecks(await unchecked.control(), unchecked.local),
+  };
   const { control, http, local, socketPath } = transports;
   return {
     local,

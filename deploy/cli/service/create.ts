@@ -7,9 +7,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { randomName } from "../../../proto/model/random-name.ts";
 import { withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
-import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { untilServiceServed } from "../route/wait.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
@@ -49,8 +47,6 @@ export async function createService(
     throw new SwarmError("InvalidArgument", "--name must not be empty; omit it to generate a name");
   const { spec: bare, warnings: ignored } = withSupportedLogs(createSpec({ ...request, shell: context.env }), given);
   for (const warning of ignored) warn(context, warning);
-  await checkVolumePolicyKnown(context, [bare]);
-  await checkIsolationKnown(context, [bare]);
   const pinned = await pinnedImage(context, { image: request.image, given });
   const mode = given["resolveImage"] === false ? "never" : "always";
   const spec = await pinnedMounts(context, withPinnedImage(bare, pinned), { mode });

@@ -2,19 +2,15 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
-import { parseWord } from "../../../proto/fields/text-forms.ts";
 import type { PlanServiceRequest } from "../../../proto/gen/control.ts";
 import { registryOfImage } from "../../../proto/model/image/reference.ts";
 import { type NormalizedService, type NormalizedServiceSpec, normalizeService } from "../../../proto/model/objects.ts";
 import { imageWithDigest, withPinnedImage } from "../../../proto/model/image/service-image.ts";
-import { VOLUME_POLICIES } from "../../../proto/model/volume/policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { withoutStaleEdits } from "../../docker/json/swarm/api-spec.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
-import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { untilServiceServed } from "../route/wait.ts";
 import { requestedCanary } from "./canary.ts";
 import { changeService } from "../../client/operations/service/change.ts";
@@ -55,11 +51,7 @@ export async function updateService(context: Context, ref: string, requested: Fl
   const given = await withNetworkIds(context, requested);
   if (given["rollback"] === true) return updateWithRollback(context, ref, given);
   const { onVolumeUnavailable: policy } = given;
-  if (typeof policy === "string")
-    await checkVolumePolicyKnown(context, [
-      { onVolumeUnavailable: parseWord(policy, "--on-volume-unavailable", VOLUME_POLICIES) },
-    ]);
-  if (given["plan"] === true) return planUpdate(context, ref, given);
+  if (typeof policy === "string") if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = await requestedCanary(context, given);
   const logins =
     given["withRegistryAuth"] === true
@@ -113,7 +105,6 @@ async function requestFor(
   const { spec: before } = service;
   const { spec: updated, warnings } = withSupportedLogs(updatedSpec(before, given, context.env), given);
   for (const warning of warnings) warn(context, warning);
-  await checkIsolationKnown(context, [updated]);
   const mode = given["mountAdd"] === undefined || given["resolveImage"] === false ? "never" : "always";
   const mounted = await pinnedMounts(context, updated, { before: service, mode });
   const spec = withoutStaleEdits(pinned === undefined ? mounted : withPinnedImage(mounted, pinned));

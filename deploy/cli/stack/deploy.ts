@@ -12,9 +12,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkIsolationKnown } from "../../client/compatibility.ts";
 import { credentialsToSend } from "../registry/cluster-credentials.ts";
-import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { allowedStack } from "./allow.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
@@ -69,9 +67,6 @@ async function prepare(context: Context, name: string, flags: DeployFlags): Prom
   const converted = await readStack(context, name, flags);
   const { builds } = converted;
   const spec = await allowedStack(context, converted, flags.allow);
-  const services = spec.services.map((service) => service.spec);
-  await checkVolumePolicyKnown(context, services);
-  await checkIsolationKnown(context, services);
   const built =
     builds.length === 0
       ? undefined

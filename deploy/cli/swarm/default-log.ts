@@ -3,10 +3,8 @@
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { LogConfig } from "../../../proto/gen/specs.ts";
-import { LOG_DEFAULT } from "../../../proto/model/features.ts";
 import { logWarnings } from "../../../proto/model/task/log-warnings.ts";
 import { type Context, warn } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { collect } from "../options.ts";
 
 export interface DefaultLogOptions {
@@ -37,10 +35,9 @@ export function defaultLogOf({
   return { driver, options: Object.fromEntries(options) };
 }
 
-/** Warns about settings without effect, and throws if the daemon would ignore the flags. */
-export async function checkDefaultLogFlags(context: Context, options: DefaultLogOptions): Promise<void> {
+/** Warns about settings without effect. */
+export function warnOfDefaultLogFlags(context: Context, options: DefaultLogOptions): void {
   const config = defaultLogOf(options);
   if (config === undefined) return;
-  await requireFeature(context, LOG_DEFAULT);
   for (const { warning } of logWarnings(config)) warn(context, warning);
 }

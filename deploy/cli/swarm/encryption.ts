@@ -3,9 +3,7 @@
 import type { Command } from "commander";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { ENCRYPTION } from "../../../proto/model/network/features.ts";
 import { type Context, print } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
 import { untilTunnelApplied } from "./tunnel-wait.ts";
 
@@ -32,11 +30,6 @@ export function encryptionOf({ encryptDataPath, tunnelPort }: EncryptionOptions)
     ...(encryptDataPath === undefined ? {} : { encryptDataPath }),
     ...(tunnelPort === undefined ? {} : { tunnelPort: port(tunnelPort) }),
   };
-}
-
-export async function checkEncryptionFlags(context: Context, options: EncryptionOptions): Promise<void> {
-  if (options.encryptDataPath !== undefined || options.tunnelPort !== undefined)
-    await requireFeature(context, ENCRYPTION);
 }
 
 /** Call it after the settings were stored. Throws FailedPrecondition if a node does not apply them. */

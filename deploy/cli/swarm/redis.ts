@@ -5,10 +5,8 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
-import { REDIS_WORKER_URL } from "../../../proto/model/features.ts";
 import { DAY_MS } from "../../../proto/model/redis/sink.ts";
 import type { Context } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { validatedBy } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
 import { readBounded, readInput } from "../../client/small-files.ts";
@@ -58,7 +56,6 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
   if (!redisUrlStdin && !redisWorkerUrlStdin && !redisWorkerUrlRm && (redisCa ?? redisRetention) === undefined)
     return remove ? { remove } : undefined;
   if (remove) throw new SwarmError("InvalidArgument", "--redis-rm cannot be combined with other --redis flags");
-  if (redisWorkerUrlStdin) await requireFeature(context, REDIS_WORKER_URL);
   const request = {
     remove,
     caPem: redisCa === undefined || redisCa === "" ? redisCa : certificatesIn(redisCa),

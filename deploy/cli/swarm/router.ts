@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { type RouteConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
-import { ROUTER_REDIRECTS, ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
 import { redirectsOf, routeName } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseDashboardRoute, parseRoute, parseRouteName } from "../../../proto/model/routes/text.ts";
 import { parseRange } from "../../../proto/model/routes/validate.ts";
@@ -12,7 +11,6 @@ import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, warn } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
 import { fetchRouting } from "../../client/queries/routes.ts";
 import { untilApplied } from "../route/wait.ts";
@@ -109,13 +107,6 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
     drainDelayMs: routerDrainDelay === undefined ? before.drainDelayMs : parseDuration(routerDrainDelay),
   };
   return equalValues(after, before) ? stored : after;
-}
-
-/** Throws if the daemon would ignore the flags. */
-export async function checkRouterFlags(context: Context, options: RouterOptions): Promise<void> {
-  if ((options.routerRedirectAdd ?? options.routerRedirectRm) !== undefined)
-    await requireFeature(context, ROUTER_REDIRECTS);
-  else if (routerFlagsOf(options) !== undefined) await requireFeature(context, ROUTER_SETTINGS);
 }
 
 /** Waits for the routers, if the cluster has routes. Throws FailedPrecondition if one cannot use the new settings. */

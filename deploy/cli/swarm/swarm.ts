@@ -9,17 +9,13 @@ import { warnAfterForcedInit } from "../user/unconfirmed.ts";
 import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, validatedBy } from "../options.ts";
-import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
 import { addAcmeUpdateFlags, changeAcme, readAcme } from "./acme.ts";
-import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
 import { LONG_TIMEOUT_MS } from "../../../proto/rpc/limits.ts";
 import { addAutolockCommands, reportAutolock, unlockKeyText } from "./autolock.ts";
 import { checkRaftFlags } from "./raft-flags.ts";
-import { checkDefaultLogFlags } from "./default-log.ts";
-import { checkEncryptionFlags, untilEncryptionApplied } from "./encryption.ts";
+import { warnOfDefaultLogFlags } from "./default-log.ts";
+import { untilEncryptionApplied } from "./encryption.ts";
 import { addTunnelKey } from "./tunnel-key.ts";
-import { requireFeature } from "../../client/compatibility.ts";
-import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addCa } from "./ca.ts";
 import { addJoinToken, joinTokenText } from "./join-token.ts";
 import { addTokenCommands } from "./stored-tokens.ts";
@@ -29,7 +25,7 @@ import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
-import { addClusterRouteFlags, checkRouterFlags, routerFlagsOf } from "./router.ts";
+import { addClusterRouteFlags, routerFlagsOf } from "./router.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
   active: NodeSpec_Availability.ACTIVE,
@@ -93,13 +89,8 @@ export function addSwarm(command: Command, context: Context): void {
       const local = await context.local();
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
-      await checkVolumePolicyKnown(context, [spec]);
-      if (spec.networkIsolation === true) await requireFeature(context, NETWORK_ISOLATION);
-      await checkEncryptionFlags(context, options);
-      await checkDefaultLogFlags(context, options);
-      await checkRouterFlags(context, options);
+      warnOfDefaultLogFlags(context, options);
       await checkRaftFlags(context, options);
-      if (options.autolock === true) await requireFeature(context, AUTOLOCK);
       const made = await local.swarmInit(
         {
           listenAddr,

@@ -5,36 +5,22 @@ import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
 import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
-import { NETWORK_ISOLATION } from "../../../proto/model/features.ts";
-import { requireFeature } from "../../client/compatibility.ts";
-import { type DefaultLogOptions, addDefaultLogFlags, checkDefaultLogFlags, defaultLogOf } from "./default-log.ts";
+import { checkRequests } from "../../client/compatibility.ts";
+import { type DefaultLogOptions, addDefaultLogFlags, warnOfDefaultLogFlags, defaultLogOf } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
-import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
 import { reportAutolock } from "./autolock.ts";
 import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
-import {
-  type EncryptionOptions,
-  addEncryptionFlags,
-  checkEncryptionFlags,
-  encryptionOf,
-  untilEncryptionApplied,
-} from "./encryption.ts";
+import { type EncryptionOptions, addEncryptionFlags, encryptionOf, untilEncryptionApplied } from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
 import { untilServed } from "../route/wait.ts";
 import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
-import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
+import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
-import {
-  type RouterOptions,
-  addRouterFlags,
-  changedRouter,
-  checkRouterFlags,
-  untilRouterFlagsApplied,
-} from "./router.ts";
+import { type RouterOptions, addRouterFlags, changedRouter, untilRouterFlagsApplied } from "./router.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
@@ -124,13 +110,9 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     routerRedirectRm: [],
     routerTrustedProxyRm: [],
   });
-  await checkVolumePolicyKnown(context, [onDefaults]);
-  if (options.networkIsolation === true) await requireFeature(context, NETWORK_ISOLATION);
-  await checkEncryptionFlags(context, options);
-  await checkDefaultLogFlags(context, options);
-  await checkRouterFlags(context, options);
+  await checkRequests(context, "updateCluster", [{ spec: onDefaults }]);
+  warnOfDefaultLogFlags(context, options);
   await checkRaftFlags(context, options);
-  if (options.autolock === true) await requireFeature(context, AUTOLOCK);
   const webhooks = await readWebhooks(context, options);
   const acme = await readAcme(context, options);
   const control = await context.control();

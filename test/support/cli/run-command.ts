@@ -9,6 +9,7 @@ import { TOP_LEVEL_COMMANDS, createProgram } from "../../../deploy/cli/program.t
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
+import { VERSION } from "../../../proto/model/levels.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { type ScriptedApi, serveScript } from "./scripted-api.ts";
 
@@ -45,7 +46,10 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
   const api = stage.engine && (await serveScript(stage.engine));
   const { signal = new AbortController().signal } = stage;
   const client = createDaemonClient({
-    local: () => Promise.resolve((stage.local ?? {}) as Client<typeof LocalService>),
+    local: () =>
+      Promise.resolve({ version: () => Promise.resolve({ version: VERSION }), ...stage.local } as Client<
+        typeof LocalService
+      >),
     control: () =>
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))

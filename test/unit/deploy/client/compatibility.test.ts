@@ -1,0 +1,201 @@
+// Sends every feature in FEATURES to a daemon of the release before it.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { gunzipSync } from "node:zlib";
+import { createDaemonClient } from "../../../../deploy/client/client.ts";
+import { ControlService } from "../../../../proto/gen/control.ts";
+import { LocalService } from "../../../../proto/gen/local.ts";
+import {
+  ClusterSpec,
+  Mount_Type,
+  NetworkSpec,
+  ServiceSpec,
+  UpdateConfig_FailureAction,
+} from "../../../../proto/gen/specs.ts";
+import { FEATURES } from "../../../../proto/model/features.ts";
+import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
+import { REQUEST_OBJECTS } from "../../../../proto/model/request-objects.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
+
+const METHODS = { ...ControlService, ...LocalService };
+const { signal } = new AbortController();
+
+/** Returns the error, if any, and whether the daemon got the call. */
+async function send([name, request], level) {
+  const { requestStream, responseStream } = METHODS[name];
+  let isSent = false;
+  const daemon = () =>
+    Promise.resolve({
+      version: () => Promise.resolve({ version: firstReleaseOfLevel(level) }),
+      [name]: () => {
+        isSent = true;
+        return responseStream ? ReadableStream.from([]) : Promise.resolve({});
+      },
+    });
+  const client = createDaemonClient({ local: daemon, control: daemon, signal });
+  const api = await (name in ControlService ? client.control() : client.local());
+  try {
+    const answer = api[name](requestStream ? ReadableStream.from([{}, request]) : request, { signal });
+    await (responseStream ? Array.fromAsync(answer) : answer);
+    return { isSent };
+  } catch (error) {
+    return { isSent, error: error.message };
+  }
+}
+
+const calls = (names, request) => names.map((name) => [name, request]);
+const service = (parts) => {
+  const spec = ServiceSpec.create(parts);
+  return [
+    ...calls(["createService", "updateService", "planService"], { spec }),
+    ["deployStack", { part: { services: [{ spec }] } }],
+  ];
+};
+const container = (parts) => service({ task: { container: parts } });
+const mount = (parts) => container({ mounts: [{ type: Mount_Type.VOLUME, ...parts }] });
+const route = (parts) => service({ routes: { routes: [{ host: "example.com", ...parts }] } });
+const schedule = (parts) => [...service({ backups: { schedules: [parts] } }), ["setBackupSchedule", parts]];
+const cluster = (parts) => calls(["swarmInit", "updateCluster"], { spec: ClusterSpec.create(parts) });
+const network = (parts) => {
+  const spec = NetworkSpec.create(parts);
+  return [...calls(["createNetwork"], { spec }), ["deployStack", { part: { networks: [spec] } }]];
+};
+const DESTINATION_CALLS = ["addBackupDestination", "updateBackupDestination"];
+
+/** The requests that ask for each feature. */
+const REQUESTS = {
+  "using Redis": [["setRedis", { url: "redis://a" }]],
+  "a separate Redis user for workers": [["setRedis", { workerUrl: "redis://a" }]],
+  "a secret or a config": [...container({ secrets: [{}] }), ...container({ configs: [{}] })],
+  "host-gateway as a host address": container({ hosts: ["host-gateway db"] }),
+  "the redis log driver": container({ logDriver: "redis" }),
+  "rotating the root CA": [["updateCluster", { rotateRoot: {} }]],
+  "--on-volume-unavailable": [...service({ onVolumeUnavailable: 1 }), ...cluster({ onVolumeUnavailable: 1 })],
+  "a volume plugin": mount({ volumeDriver: "rclone" }),
+  "a restore test": schedule({ test: {} }),
+  "an SFTP destination": calls([...DESTINATION_CALLS, "fetchClusterState"], { repository: { ssh: {} } }),
+  "moving, replicating or restoring a volume": [["updateNode", { spec: { drainMovesVolumes: true } }]],
+  "volume restore with --stop, --all or --stack": [["restoreVolume", { stop: true }]],
+  "a backup destination or schedule": schedule({ cron: "@daily" }),
+  "a schedule for checking a destination": calls(DESTINATION_CALLS, { checkSchedule: "@daily" }),
+  "a time zone for backups": schedule({ timeZone: "Europe/Paris" }),
+  "a pre-backup command": schedule({ preCommand: {} }),
+  "--network-isolation": cluster({ networkIsolation: true }),
+  "encrypting traffic between nodes": [
+    ...cluster({ encryptDataPath: true }),
+    ...cluster({ tunnelPort: 51_000 }),
+    ["updateCluster", { rotateTunnelKeys: true }],
+    ["updateNode", { spec: { relay: true } }],
+  ],
+  "an encrypted network": network({ options: { encrypted: "" } }),
+  "a default log driver": cluster({ defaultLog: { driver: "journald" } }),
+  "an image mount, a tmpfs option or bind-recursive=writable": mount({ bindReadOnlyNonRecursive: true }),
+  "a deployer's volume": mount({ volumeStack: "shop" }),
+  "a constraint that no node can meet": service({ task: { placement: { constraints: ["color==red"] } } }),
+  "a placement preference with an unknown key": service({ task: { placement: { preferences: [{ spread: "x" }] } } }),
+  "reserving a generic resource by name": service({ task: { reservations: { generic: [{ names: ["a"] }] } } }),
+  "a service on the network bridge": service({ task: { networks: [{ target: "bridge" }] } }),
+  "a driver option on a service's network": service({ task: { networks: [{ driverOptions: { a: "b" } }] } }),
+  "publishing more than 256 ports": service({ endpoint: { ports: Array(257).fill({}) } }),
+  'a mount path with ".."': mount({ target: "/a/../b" }),
+  "a volume with a size": mount({ source: "data", volumeOptions: { size: "1g" } }),
+  'the rollback failure action "rollback"': service({
+    rollback: { failureAction: UpdateConfig_FailureAction.ROLLBACK },
+  }),
+  "--privileged": container({ privileged: true }),
+  "--device": container({ devices: [{}] }),
+  "--shm-size": container({ shmBytes: 1 }),
+  "--pid": container({ pidMode: "host" }),
+  "--ipc": container({ ipcMode: "host" }),
+  "a seccomp profile for a service": container({ seccomp: "unconfined" }),
+  "--userns": container({ usernsMode: "host" }),
+  "--acme-dns-job": cluster({ acme: { dns: { job: "dns" } } }),
+  "a route": route({}),
+  "this route option": route({ options: { exact: true } }),
+  "a route with protocol=https or the default host": route({ host: "*" }),
+  "a redirect without a service": cluster({ router: { redirects: { routes: [{}] } } }),
+  "a router or ACME setting": [...cluster({ router: { accessLog: true } }), ...cluster({ acme: {} })],
+  autoscaling: service({ autoscale: { max: 3 } }),
+  "the mount option volume-shared": mount({ volumeShared: true }),
+  "--canary-traffic": calls(["updateService", "planService"], { trafficCanary: {} }),
+  autolock: [...cluster({ autolock: true }), ["updateCluster", { rotateUnlockKey: true }]],
+  "a label on the swarm": cluster({ labels: {} }),
+  "pinning an image by digest": container({ imageDigest: "sha256:0" }),
+  "the node that an image was built on": container({ localImage: {} }),
+  "this log driver or log option": container({ logConfig: {} }),
+  "mapping a bind of /var/lib/docker": mount({ bindMapped: true }),
+  "the form in which a Docker client sent a service": service({ dockerForm: {} }),
+  "the IPAM options of a network": network({ ipamOptions: {} }),
+  "a Raft setting": cluster({ raft: {} }),
+};
+
+/** Features that only a call of their own asks for. The older daemon rejects it. */
+const OWN_CALLS = {
+  "storing registry credentials in the cluster": "SetRegistryLogin",
+  "deploying or removing a stack": "DeployStack",
+  "a webhook": "SetWebhook",
+  "a temporary join token": "CreateJoinToken",
+  "a user": "CreateUser",
+  "a recovered cluster": "RecoverCluster",
+  "maintenance of a route": "SetRouteMaintenance",
+};
+
+/** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
+const NOT_REQUESTED = [
+  "storing registry credentials per service",
+  "a certificate for a route",
+  "a standalone container on a cluster network",
+];
+
+function hasCall(level, name) {
+  const image = new URL(`../../../releases/proto-${firstReleaseOfLevel(level)}.binpb.gz`, import.meta.url);
+  return gunzipSync(readFileSync(image)).includes(name);
+}
+
+for (const { fields, level, otherwise, what } of FEATURES) {
+  const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
+  if (NOT_REQUESTED.includes(what) || (otherwise !== "refuse" && !isInSpec)) continue;
+  test(`${what} is ${otherwise === "refuse" ? "rejected" : "optional"} with an older daemon`, async () => {
+    if (what in OWN_CALLS) {
+      assert.ok(Object.values(METHODS).some(({ path }) => path.endsWith(`/${OWN_CALLS[what]}`)));
+      assert.ok(hasCall(level - 1, "CreateService") && !hasCall(level - 1, OWN_CALLS[what]));
+      return;
+    }
+    assert.ok(what in REQUESTS, "add the requests that ask for this feature");
+    const error = `${what} needs tsswarm ${firstReleaseOfLevel(level)} or later, and the local daemon runs ${firstReleaseOfLevel(level - 1)}: upgrade it first`;
+    for (const call of REQUESTS[what]) {
+      const expected = otherwise === "refuse" ? { isSent: false, error } : { isSent: true };
+      assert.deepEqual(await send(call, level - 1), expected, call[0]);
+      assert.deepEqual(await send(call, level), { isSent: true }, call[0]);
+    }
+  });
+}
+
+test("every checked call is tried", () => {
+  const tried = Object.values(REQUESTS).flatMap((list) => list.map(([name]) => name));
+  assert.deepEqual(new Set(tried), new Set(Object.keys(REQUEST_OBJECTS)));
+});
+
+test("a request that removes newer settings or turns them off reaches the first release", async () => {
+  const resets = [
+    ...service({ routes: {}, autoscale: {}, backups: {}, onVolumeUnavailable: 0 }),
+    ...cluster({ networkIsolation: false, autolock: false, router: {} }),
+    ["updateNode", { spec: { relay: false } }],
+  ];
+  for (const call of resets) assert.deepEqual(await send(call, 1), { isSent: true }, call[0]);
+});
+
+test("stack deploy does not send a backup schedule to a daemon that would ignore it", async () => {
+  const input = `
+services: { db: { image: postgres, volumes: ["data:/data"] } }
+volumes: { data: { x-tsswarm: { backup: { schedule: "@daily" } } } }`;
+  const local = { version: () => Promise.resolve({ version: "0.2.0" }) };
+  for (const plan of [[], ["--plan"]]) {
+    const words = ["stack", "deploy", "-c", "-", "--resolve-image", "never", ...plan, "shop"];
+    const { code, err } = await runCommand(words, { input, local, control: {} });
+    assert.match(err, /a backup destination or schedule needs tsswarm 0\.3\.0 or later/);
+    assert.equal(code, 1);
+  }
+});
