@@ -75,7 +75,7 @@ test("the signature matches the Standard Webhooks test vector", () => {
 });
 
 test("the manual's example accepts our messages and rejects modified, old or unsigned ones", async () => {
-  const page = readFileSync(new URL("../../../../docs/guide/alerts.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/reference/formats.md", import.meta.url), "utf8");
   const code = encodeURIComponent(/```js\n(.*?)```/s.exec(page)?.[1] ?? "");
   const { verify } = (await import(`data:text/javascript,${code}`)) as { verify: (...args: unknown[]) => boolean };
   const signed = (atMs: number): object => signedHeaders({ id: "1", body: "é" }, SECRET, atMs);
