@@ -24,6 +24,7 @@ import { warnOfPortConflicts } from "../../client/operations/service/port-confli
 import { SHORT_ID } from "./ls.ts";
 import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
 import { portText } from "../../client/describe/service/summary.ts";
+import { capitalize } from "../../../proto/base/capitalize.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];
@@ -160,7 +161,7 @@ function taskRow(
     Name: view.isHistory ? ` \\_ ${name}` : name,
     Image: view.truncate ? shortImageName(task.spec.container) : imageWithDigest(task.spec.container),
     Node: view.node,
-    DesiredState: capital(taskStateName(task.desiredState)),
+    DesiredState: capitalize(taskStateName(task.desiredState)),
     CurrentState: currentState(task, view.now),
     Error: error === "" ? "" : `"${long ? `${error.slice(0, ERROR_LENGTH_MAX - 1)}…` : error}"`,
     Ports: task.status.ports.map(portText).join(","),
@@ -169,10 +170,6 @@ function taskRow(
 
 /** For example "Running 5 minutes ago". Includes the progress of an image pull. */
 function currentState({ status }: NormalizedTask, nowMs: number): string {
-  const since = `${capital(taskStateName(status.state))} ${humanDuration(Math.max(0, nowMs - status.atMs)).toLowerCase()} ago`;
+  const since = `${capitalize(taskStateName(status.state))} ${humanDuration(Math.max(0, nowMs - status.atMs)).toLowerCase()} ago`;
   return isPulling(status) ? `${since}, ${status.message}` : since;
-}
-
-function capital(word: string): string {
-  return word.charAt(0).toUpperCase() + word.slice(1);
 }

@@ -18,6 +18,7 @@ import { attachmentsJson, endpointJson } from "./network.ts";
 import { jobStatusJson } from "./mode.ts";
 import { type Json, compact, isoTime } from "./value.ts";
 import { genericJson, portJson, serviceSpecJson, taskSpecJson } from "./spec.ts";
+import { capitalize } from "../../../proto/base/capitalize.ts";
 
 const NODE_STATE: Readonly<Record<NodeStatus_State, string>> = {
   [NodeStatus_State.UNKNOWN]: "unknown",
@@ -55,7 +56,7 @@ export function managerStatusName({ managerStatus, status }: NormalizedNode): st
   if (managerStatus === undefined) return "";
   if (managerStatus.leader) return "Leader";
   const name = REACHABILITY[managerStatus.reachability];
-  return name.charAt(0).toUpperCase() + name.slice(1);
+  return capitalize(name);
 }
 
 export function metaFields(meta: Meta): Record<string, Json> {

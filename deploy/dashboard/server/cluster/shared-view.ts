@@ -12,6 +12,7 @@ import { Changes } from "./changes.ts";
 import { scoped } from "./connection.ts";
 import type { Feed } from "./feed.ts";
 import type { Loader, ViewSpec } from "./load.ts";
+import { isTransient } from "../../../client/follow.ts";
 
 const THROTTLE_MS = 150;
 /** A view whose calls are slow is loaded less often, which spares the managers. */
@@ -19,7 +20,6 @@ const PAUSE = { perLoadMs: 4, maxMs: 3_000 } as const;
 const RETRY = { firstMs: 500, maxMs: 10_000, random: systemRandom } as const;
 /** The last value hides this many failures, because a call can fail before the feed notices an election. */
 const HIDDEN_FAILURES = 1;
-const TEMPORARY = ["Unavailable", "NotLeader", "DeadlineExceeded", "ResourceExhausted", "Cancelled"] as const;
 
 export interface ViewDeps {
   readonly feed: Feed;
@@ -124,7 +124,7 @@ export class SharedView {
     } catch (thrown) {
       signal.throwIfAborted();
       const [error, value] = [failureOf(thrown), this.#state?.value];
-      const isTemporary = isSwarmError(thrown, ...TEMPORARY);
+      const isTemporary = isTransient(thrown) || isSwarmError(thrown, "ResourceExhausted");
       if (!isTemporary) this.#set({ error });
       else if (value !== undefined)
         this.#set(feed.isCurrent && failures >= HIDDEN_FAILURES ? { value, error } : { value });

@@ -13,6 +13,7 @@ import type { ActionStreams, ActionViews, ServiceAbilities } from "../../api/act
 import { serveAction } from "../actions/serve.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
+import { requireNode } from "./find.ts";
 
 export const ACTION_VIEWS: ViewHandlers<ActionViews> = {
   serviceAbilities: {
@@ -43,9 +44,8 @@ export const ACTION_VIEWS: ViewHandlers<ActionViews> = {
     },
   },
   nodeAbilities: {
-    load: ({ snapshot: { nodes } }, { node: ref = "" }) => {
-      const node = nodes.get(ref) ?? nodes.values().find((each) => nodeName(each) === ref);
-      if (node === undefined) throw new SwarmError("NotFound", `node ${ref} not found`);
+    load: ({ snapshot }, params) => {
+      const node = requireNode(snapshot, params.node);
       const { availability } = node.spec;
       return {
         name: nodeName(node),

@@ -1,9 +1,8 @@
 // Serves the views of the node pages.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { requireNode } from "./find.ts";
 import { implementationName } from "../../../../proto/model/network/encryption.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
-import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { printResource } from "../../../../proto/model/service/generic-resource.ts";
 import { isTerminal } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -20,7 +19,7 @@ const ROWS_MAX = 500;
 
 export const NODE_VIEWS: ViewHandlers<NodeViews> = {
   nodes: { load: ({ snapshot }) => nodeRows(snapshot) },
-  node: { load: ({ snapshot }, { id = "" }) => nodeDetails(snapshot, id) },
+  node: { load: ({ snapshot }, { id }) => nodeDetails(snapshot, requireNode(snapshot, id)) },
   nodeHealth: {
     throttleMs: 3_000,
     everyMs: 3_000,
@@ -42,10 +41,7 @@ export const NODE_VIEWS: ViewHandlers<NodeViews> = {
   },
 };
 
-/** `ref` is an ID or a name. */
-function nodeDetails(snapshot: Snapshot, ref: string): NodeDetails {
-  const node = snapshot.nodes.get(ref) ?? snapshot.nodes.values().find((each) => nodeName(each) === ref);
-  if (node === undefined) throw new SwarmError("NotFound", `node ${ref} not found`);
+function nodeDetails(snapshot: Snapshot, node: NormalizedNode): NodeDetails {
   const { dataPath, diskNearlyFull, engineLabels, kernelVersion, platform, resources } = node.description;
   const { active = [], exited = [] } = Object.groupBy(snapshot.tasksOn(node.id), ({ status }) =>
     isTerminal(status.state) ? "exited" : "active",

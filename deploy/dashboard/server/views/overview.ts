@@ -8,6 +8,7 @@ import type { ViewHandlers } from "../handlers.ts";
 import { nodeRows } from "./nodes/node-row.ts";
 import { attentionOf } from "./overview/attention.ts";
 import { tilesOf } from "./overview/tiles.ts";
+import { activeServices } from "./find.ts";
 
 const ATTENTION_MAX = 100;
 
@@ -18,7 +19,7 @@ export const OVERVIEW_VIEWS: ViewHandlers<OverviewViews> = {
 
 export function overviewOf(snapshot: Snapshot, nowMs: number): Overview {
   const nodes = nodeRows(snapshot);
-  const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
+  const services = activeServices(snapshot);
   const { items, troubledServices } = attentionOf(snapshot, nowMs);
   let waiting = 0;
   for (const task of snapshot.tasks.values())

@@ -1,13 +1,15 @@
 // Serves the views of networks, volumes, secrets and configs.
 
 import { NETWORK_DOCTOR_MS } from "../../../client/describe/network-doctor.ts";
-import type { ResourceStreams, ResourceViews } from "../../api/resources.ts";
-import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
+import type { ResourceStreams, ResourceViews, VolumeList } from "../../api/resources.ts";
+import type { StreamHandlers, ViewContext, ViewHandlers } from "../handlers.ts";
 import { doctorReport } from "./resources/doctor.ts";
 import { fileRows, fileVersions } from "./resources/files.ts";
 import { networkDetail, networkRows, portRows } from "./resources/networks.ts";
 import { volumeActivity } from "./resources/volume-activity.ts";
-import { listVolumes } from "./resources/volumes.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+
+const COPIES_MAX = 5_000;
 
 export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {
   networks: { load: ({ snapshot }) => ({ networks: networkRows(snapshot), ports: portRows(snapshot) }) },
@@ -33,3 +35,23 @@ export const RESOURCE_STREAMS: StreamHandlers<ResourceStreams> = {
     yield await listVolumes(await client.control(), { sizes: true, signal });
   },
 };
+
+async function listVolumes(
+  control: ViewContext["control"],
+  { signal, sizes }: { readonly sizes: boolean; readonly signal: AbortSignal },
+): Promise<VolumeList> {
+  const { volumes, warnings } = await collectPages(control.listClusterVolumes({ filters: [], sizes }, { signal }));
+  const cut = `only the first ${COPIES_MAX} of ${volumes.length} copies are shown; "tsswarm volume ls --cluster" lists all`;
+  return {
+    copies: volumes.slice(0, COPIES_MAX).map(({ homeOf, hostname, name, nodeId, sizeBytes, status, users }) => ({
+      name,
+      nodeId,
+      node: hostname,
+      status,
+      services: users,
+      homeOf,
+      ...(sizeBytes === undefined ? {} : { sizeBytes }),
+    })),
+    warnings: volumes.length > COPIES_MAX ? [cut, ...warnings] : warnings,
+  };
+}

@@ -8,7 +8,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewContext, ViewHandlers } from "../handlers.ts";
 import { routeProblems } from "./routes/problems.ts";
 import { currentRoutes, storedRoutes } from "./routes/rows.ts";
-import { requireService } from "./services/find.ts";
+import { requireService } from "./find.ts";
 
 export const ROUTE_VIEWS: ViewHandlers<RouteViews> = {
   routes: {

@@ -3,15 +3,14 @@
 import { clusterSettings } from "../../../client/queries/cluster-settings.ts";
 import type { ServiceViews } from "../../api/services.ts";
 import type { ViewHandlers } from "../handlers.ts";
-import { findService, requireService } from "./services/find.ts";
+import { findService, requireService } from "./find.ts";
 import { serviceRevisions } from "./services/revisions.ts";
 import { serviceRows, serviceSummary } from "./services/rows.ts";
 import { jobRuns } from "./services/runs.ts";
 import { serviceScaling } from "./services/scaling.ts";
 import { serviceSettings } from "./services/settings.ts";
-import { serviceTasks } from "./services/tasks.ts";
+import { explainWaiting, serviceTasks } from "./services/tasks.ts";
 import { serviceUpdate } from "./services/update.ts";
-import { explainWaiting } from "./services/why.ts";
 
 /** A crash loop ends with time alone. */
 export const STATUS_EVERY_MS = 30_000;

@@ -1,6 +1,6 @@
 // Describes a stack's latest deployment and its steps.
 
-import { childSignal } from "../../../../proto/base/abort.ts";
+import { scoped } from "../cluster/connection.ts";
 import type { Deployment, DeploymentStep } from "../../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, StepState, stepTitle, withMeta } from "../../../../proto/model/service/stack.ts";
 import type { Status } from "../../api/common.ts";
@@ -58,17 +58,13 @@ export function deploymentSummary(deployment: Deployment): DeploymentSummary {
 
 /** A watch starts with all steps, followed by the deployment. */
 export async function deploymentSteps({ control, signal }: ViewContext, stack: string): Promise<readonly StepRow[]> {
-  const watch = childSignal(signal);
   const steps: DeploymentStep[] = [];
-  try {
-    for await (const progress of control.watchDeployment({ stack, requestId: "" }, { signal: watch.signal })) {
+  await scoped([signal], async (until) => {
+    for await (const progress of control.watchDeployment({ stack, requestId: "" }, { signal: until })) {
       steps.push(...progress.steps);
       if (progress.deployment !== undefined) break;
     }
-  } finally {
-    watch.abort();
-    watch.release();
-  }
+  });
   const names = new Map(steps.map(({ name, position }) => [position, name]));
   return steps.map((step) => ({
     id: step.id,

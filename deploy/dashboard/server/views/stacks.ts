@@ -11,6 +11,7 @@ import type { ViewHandlers } from "../handlers.ts";
 import { STATUS_EVERY_MS } from "./services.ts";
 import { type Cluster, serviceRows } from "./services/rows.ts";
 import { deploymentSteps, deploymentSummary, latestDeployments } from "./stack-deployments.ts";
+import { byText } from "../../api/order.ts";
 
 export const STACK_VIEWS: ViewHandlers<StackViews> = {
   stacks: { everyMs: STATUS_EVERY_MS, load: stackRows },
@@ -27,7 +28,7 @@ export function stackRows(cluster: Cluster): readonly StackRow[] {
   const unfinished = [...deployments.values()].filter(({ state }) => state !== DeploymentState.COMPLETE);
   return [...new Set([...stacks.keys(), ...unfinished.map(({ stack }) => stack)])]
     .filter((name) => name !== "")
-    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }))
+    .sort(byText)
     .map((name) => {
       const services = serviceRows(cluster, stacks.get(name) ?? []);
       const brief = services.map((service) => ({ name: service.name, status: service.status }));

@@ -2,7 +2,7 @@
 
 import { ContainerStatus_Health } from "../../../../proto/gen/objects.ts";
 import { shortImageName } from "../../../../proto/model/image/service-image.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nameOfNode } from "./find.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isTerminal, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -23,8 +23,7 @@ export function taskStatus({ desiredState, status: { container, error, state } }
 
 export function taskRow(snapshot: Snapshot, task: NormalizedTask): TaskRow {
   const { id, nodeId, serviceName, status } = task;
-  const found = snapshot.nodes.get(nodeId);
-  const node = found === undefined ? nodeId : nodeName(found);
+  const node = nameOfNode(snapshot, nodeId);
   return {
     id,
     name: taskName({ ...task, nodeId: node }),

@@ -3,9 +3,9 @@
 import { systemClock } from "../../../../proto/base/clock.ts";
 import type { TimelineStreams, TimelineViews } from "../../api/timeline.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
-import { eventBatches } from "./timeline/batches.ts";
+import { eventBatches, parseTime } from "./timeline/batches.ts";
 import { changesSince, clusterSummary } from "./timeline/summary.ts";
-import { managerTime, parseTime } from "./timeline/time.ts";
+import type { DaemonClient } from "../../../client/client.ts";
 
 const REACH_EVERY_MS = 60_000;
 
@@ -32,3 +32,9 @@ export const TIMELINE_STREAMS: StreamHandlers<TimelineStreams> = {
     yield await changesSince(await client.local(), parseTime(since), signal);
   },
 };
+
+/** The manager's clock may differ from that of this host. */
+async function managerTime(client: DaemonClient): Promise<number> {
+  const time = (await (await client.system()).dockerInfo())["SystemTime"];
+  return typeof time === "string" ? Date.parse(time) : Date.now();
+}

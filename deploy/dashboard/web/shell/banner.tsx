@@ -7,6 +7,7 @@ import { useIsConnected, useView } from "../connection/calls.ts";
 import { usePastTime } from "../router.tsx";
 import { Notice } from "../ui/status.tsx";
 import { timeText } from "../ui/time.tsx";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 /** Connecting, and reconnecting after a short interruption, take less time than this. */
 const QUIET_MS = 3_000;
@@ -43,7 +44,7 @@ export function ConnectionBanner(): VNode | null {
     <Notice tone="error" title={problem.title}>
       {isHistory && !isPast ? "Showing the last state in this manager's history. " : dataAsOf(asOfMs)}
       {problem.advice} The page recovers by itself.
-      <div class="muted">{reason.charAt(0).toUpperCase() + reason.slice(1)}</div>
+      <div class="muted">{capitalize(reason)}</div>
     </Notice>
   );
 }

@@ -6,6 +6,7 @@ import { useEffect } from "preact/hooks";
 import { connection } from "../connection/connection.ts";
 import { useStore } from "../store.ts";
 import { Notice } from "../ui/status.tsx";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 export function SignedOut({ reason }: { readonly reason: string }): VNode {
   const state = useStore(connection.state);
@@ -18,7 +19,7 @@ export function SignedOut({ reason }: { readonly reason: string }): VNode {
       </div>
       <section class="card">
         <h1>{canRetry ? "The dashboard is busy" : "Sign in to the dashboard"}</h1>
-        {reason !== "" && <Notice tone="neutral" title={reason.charAt(0).toUpperCase() + reason.slice(1)} />}
+        {reason !== "" && <Notice tone="neutral" title={capitalize(reason)} />}
         {canRetry ? (
           <button type="button" class="primary" onClick={() => connection.reconnect()}>
             Try again

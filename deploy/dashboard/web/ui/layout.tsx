@@ -76,12 +76,17 @@ export function Card({ actions, children, isFlush = false, title }: CardProps): 
   );
 }
 
-/** Omits the entries whose value is undefined or empty. */
-export function Properties({ items }: { readonly items: readonly (readonly [string, ComponentChildren])[] }): VNode {
+export interface PropertiesProps {
+  /** Entries whose value is undefined, false or empty are omitted. */
+  readonly items: readonly (readonly [string, ComponentChildren])[];
+  readonly class?: string;
+}
+
+export function Properties({ class: layout = "properties", items }: PropertiesProps): VNode {
   return (
-    <dl class="properties">
+    <dl class={layout}>
       {items
-        .filter(([, value]) => value !== undefined && value !== "")
+        .filter(([, value]) => value !== undefined && value !== false && value !== "")
         .map(([name, value]) => (
           <div key={name}>
             <dt>{name}</dt>

@@ -65,3 +65,11 @@ export function Empty({ children, command, icon, title }: EmptyProps): VNode {
     </div>
   );
 }
+
+export function NoMatch({ title = "Nothing matches" }: { readonly title?: string }): VNode {
+  return (
+    <Empty icon="search" title={title}>
+      Change the search or the filters.
+    </Empty>
+  );
+}

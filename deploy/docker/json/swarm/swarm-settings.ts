@@ -4,6 +4,7 @@ import { type ClusterSpec, RaftSettings } from "../../../../proto/gen/specs.ts";
 import { RAFT_DEFAULTS, RAFT_FIELDS, storedSettings } from "../../../../proto/model/swarm-settings.ts";
 import type { Fields } from "../fields.ts";
 import type { JsonObject } from "../value.ts";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 type Settings = ReturnType<typeof storedSettings>;
 
@@ -12,7 +13,7 @@ export function swarmSettingsJson({ autolock, labels, raft }: ClusterSpec): {
 } {
   return {
     Labels: labels?.values ?? {},
-    Raft: Object.fromEntries(RAFT_FIELDS.map((field) => [keyOf(field), raft?.[field] ?? RAFT_DEFAULTS[field]])),
+    Raft: Object.fromEntries(RAFT_FIELDS.map((field) => [capitalize(field), raft?.[field] ?? RAFT_DEFAULTS[field]])),
     EncryptionConfig: { AutoLockManagers: autolock === true },
   };
 }
@@ -37,14 +38,10 @@ export function readSwarmSettings(spec: Fields, before: ClusterSpec): Settings {
 
 function readRaft(raft: Fields, before: ClusterSpec): RaftSettings {
   const read = (field: keyof RaftSettings): number | undefined => {
-    const value = raft.integer(keyOf(field), { min: 0 });
+    const value = raft.integer(capitalize(field), { min: 0 });
     // Docker's clients send 0 for the other fields when they are unset.
-    const isSet = field === "keepOldSnapshots" ? raft.has(keyOf(field)) : value !== 0;
+    const isSet = field === "keepOldSnapshots" ? raft.has(capitalize(field)) : value !== 0;
     return isSet ? value : before.raft?.[field];
   };
   return { ...RaftSettings.create(), ...Object.fromEntries(RAFT_FIELDS.map((field) => [field, read(field)])) };
-}
-
-function keyOf(field: string): string {
-  return field.charAt(0).toUpperCase() + field.slice(1);
 }

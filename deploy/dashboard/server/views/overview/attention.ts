@@ -27,6 +27,8 @@ import { failureOf, groupBySlot } from "../../../../client/operations/service/pr
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { byText } from "../../../api/order.ts";
+import { activeServices } from "../find.ts";
+import { latestDeployments } from "../stack-deployments.ts";
 
 /** Worst first. */
 const TONES = {
@@ -59,15 +61,14 @@ export interface Attention {
 }
 
 export function attentionOf(snapshot: Snapshot, nowMs: number): Attention {
-  const ofServices = [...snapshot.services.values()]
-    .filter(({ pendingDelete }) => !pendingDelete)
-    .map((service) => [...taskProblems(service, snapshot.tasksOf(service.id), nowMs), ...updateProblems(service)]);
-  const stored = [...snapshot.deployments.values()].filter(({ state }) => state !== DeploymentState.STORING);
-  const newest = new Map(stored.sort((a, b) => a.number - b.number).map((each) => [each.stack, each]));
+  const ofServices = activeServices(snapshot).map((service) => [
+    ...taskProblems(service, snapshot.tasksOf(service.id), nowMs),
+    ...updateProblems(service),
+  ]);
   const items = [
     ...snapshot.nodes.values().flatMap(nodeProblems),
     ...ofServices.flat(),
-    ...newest.values().flatMap(stackProblems),
+    ...latestDeployments(snapshot).values().flatMap(stackProblems),
     ...volumeProblems(snapshot, nowMs),
   ]
     .sort((a, b) => ORDER.indexOf(a.label) - ORDER.indexOf(b.label) || byText(a.subject, b.subject))
@@ -160,10 +161,8 @@ function* stackProblems(deployment: Deployment): Generator<Problem> {
   yield { label, subject: deployment.stack, reason: failed.reason, path: ["stacks", deployment.stack] };
 }
 
-function* volumeProblems(
-  { backupStates, restoreTests, services, volumeJobs, volumes }: Snapshot,
-  nowMs: number,
-): Generator<Problem> {
+function* volumeProblems(snapshot: Snapshot, nowMs: number): Generator<Problem> {
+  const { backupStates, restoreTests, volumeJobs, volumes } = snapshot;
   const problem = (label: Problem["label"], found: Finding): readonly Problem[] =>
     typeof found === "object" ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes"] }] : [];
   for (const state of backupStates.values()) {
@@ -173,10 +172,7 @@ function* volumeProblems(
     yield* problem("Backup overdue", backupOverdue(state, nowMs));
   }
   for (const test of restoreTests.values()) yield* problem("Restore test failed", restoreTestFailed([test]));
-  const named = Map.groupBy(
-    services.values().filter(({ pendingDelete }) => !pendingDelete),
-    ({ spec }) => spec.name,
-  );
+  const named = Map.groupBy(activeServices(snapshot), ({ spec }) => spec.name);
   const jobs = Map.groupBy(volumeJobs.values(), ({ volume }) => volume);
   for (const [name, copies] of Map.groupBy(volumes.values(), (copy) => copy.name)) {
     const users = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);

@@ -1,6 +1,6 @@
 // Chooses the tasks that a node's card shows.
 
-import { nodeName } from "../../../../../proto/model/node-name.ts";
+import { nameOfNode } from "../find.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
@@ -25,7 +25,7 @@ export function tilesOf(snapshot: Snapshot, nodeId: string): Tiles {
     .map((task) => ({ task, status: isDown(node) ? ON_DOWN_NODE : tileStatus(task) }));
   if (all.length > max)
     all.sort((a, b) => RANKS[a.status.tone] - RANKS[b.status.tone] || (a.task.id < b.task.id ? -1 : 1));
-  const host = node === undefined ? nodeId : nodeName(node);
+  const host = nameOfNode(snapshot, nodeId);
   const shown = all
     .slice(0, max)
     .map(({ status, task: { id, serviceName, slot } }): [string, Tile] => [

@@ -10,9 +10,10 @@ import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { byName } from "../../../api/order.ts";
+import { activeServices } from "../find.ts";
 
 export function fileRows(snapshot: Snapshot): readonly FileRow[] {
-  const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
+  const services = activeServices(snapshot);
   const all = services.sort((a, b) => byName(a.spec, b.spec)).flatMap((service) => usesBy(snapshot, service));
   const uses = Map.groupBy(all, ({ fileId }) => fileId);
   return FILE_KIND_NAMES.flatMap((kind) =>

@@ -5,7 +5,7 @@ import { isDirect } from "../../../../../proto/model/network/driver.ts";
 import { hasEncryptedOption } from "../../../../../proto/model/network/encryption.ts";
 import { effectivePorts, isIngressPort, protocolName } from "../../../../../proto/model/network/port.ts";
 import { addressesOn, usesNetwork } from "../../../../../proto/model/network/users.ts";
-import { nodeName } from "../../../../../proto/model/node-name.ts";
+import { activeServices, nameOfNode } from "../find.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../../../proto/model/objects.ts";
 import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { NetworkDetail, NetworkRow, NetworkUsage, PortRow } from "../../../api/resources.ts";
@@ -76,10 +76,7 @@ async function usageOf({ control, signal, snapshot }: ViewContext, ref: string):
     const { tasks, use, warnings } = await control.getNetwork({ ref }, { signal });
     const containers = tasks
       .filter(({ serviceId }) => serviceId === "")
-      .map(({ addresses, id, name, nodeId }) => {
-        const node = snapshot.nodes.get(nodeId);
-        return { id, name, nodeId, node: node === undefined ? nodeId : nodeName(node), addresses };
-      });
+      .map(({ addresses, id, name, nodeId }) => ({ id, name, nodeId, node: nameOfNode(snapshot, nodeId), addresses }));
     return { subnets: use, containers, warnings };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
@@ -105,6 +102,6 @@ function outline({ id, ipam, spec }: NormalizedNetwork): Omit<NetworkRow, "servi
   };
 }
 
-function servicesOf({ services }: Snapshot): readonly NormalizedService[] {
-  return [...services.values()].filter(({ pendingDelete }) => !pendingDelete).sort((a, b) => byName(a.spec, b.spec));
+function servicesOf(snapshot: Snapshot): readonly NormalizedService[] {
+  return activeServices(snapshot).sort((a, b) => byName(a.spec, b.spec));
 }

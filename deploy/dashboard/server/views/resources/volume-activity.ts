@@ -17,6 +17,7 @@ import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { BackupRow, MoveRow, ReplicaRow, SummaryRow, Transfer, VolumeActivity } from "../../../api/volumes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { activeServices } from "../find.ts";
 
 const ROWS_MAX = 1_000;
 const FINISHED_MOVES_MAX = 5;
@@ -47,7 +48,7 @@ export function volumeActivity(snapshot: Snapshot, nowMs: number): VolumeActivit
   const moves = [...snapshot.volumeMoves.values()].sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   const active = moves.filter(isMoveActive);
   const finished = moves.filter((move) => !isMoveActive(move)).slice(0, FINISHED_MOVES_MAX);
-  const services = [...snapshot.services.values()].filter(({ pendingDelete }) => !pendingDelete);
+  const services = activeServices(snapshot);
   const copies = [...snapshot.volumes.values()].sort((a, b) => byText(a.name, b.name) || byText(a.id, b.id));
   const records = { copies, states: [...snapshot.backupStates.values()], tests: [...snapshot.restoreTests.values()] };
   return {

@@ -1,12 +1,13 @@
-// Lists the current task of each slot of a service, and the earlier tasks of one slot.
+// Lists the current task of each slot of a service and the earlier tasks of one slot, and explains why tasks wait.
 
-import type { NormalizedService } from "../../../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeTask } from "../../../../../proto/model/objects.ts";
 import { isFailed } from "../../../../../proto/model/task/state.ts";
 import { matches } from "../../../api/search.ts";
-import type { ServiceTasks } from "../../../api/services.ts";
+import type { Explanation, ServiceTasks } from "../../../api/services.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { taskRow } from "../task-row.ts";
 import { type Slot, firstByRank, isWaiting, outdatedTest, slotsOf } from "./slots.ts";
+import type { ViewContext } from "../../handlers.ts";
 
 export const SLOTS_MAX = 200;
 const EARLIER_MAX = 50;
@@ -37,4 +38,26 @@ export function serviceTasks(
       earlier: key === open ? others.slice(0, EARLIER_MAX).map((task) => taskRow(snapshot, task)) : [],
     })),
   };
+}
+
+export async function explainWaiting(
+  { control, signal, snapshot }: ViewContext,
+  { id }: NormalizedService,
+): Promise<readonly Explanation[]> {
+  if (!snapshot.tasksOf(id).some((task) => isWaiting(snapshot, task))) return [];
+  const { tasks } = await control.why({ ref: id }, { signal });
+  return tasks.flatMap(({ reason, remedies, task, verdicts }) =>
+    task === undefined || !isWaiting(snapshot, normalizeTask(task))
+      ? []
+      : {
+          taskId: task.id,
+          reason,
+          remedies,
+          verdicts: verdicts.map(({ hostname, nodeId, refusals }) => ({
+            nodeId,
+            node: hostname,
+            rejections: refusals,
+          })),
+        },
+  );
 }

@@ -8,7 +8,6 @@ import type { SystemClient } from "../../../../client/api/system.ts";
 import type { EventMessage } from "../../../../docker/json/responses.ts";
 import { EVENTS_MAX, type EventBatch, type EventList, type EventQuery, mergeEvents } from "../../../api/timeline.ts";
 import { eventTest, timelineEvent } from "./select.ts";
-import { parseTime } from "./time.ts";
 
 export interface EventSource {
   /** Its streams must end when the caller stops reading the batches. */
@@ -109,4 +108,10 @@ interface Period {
 
 function seconds(atMs: number | undefined): string | undefined {
   return atMs === undefined ? undefined : (atMs / 1_000).toFixed(3);
+}
+
+export function parseTime(text: string): number {
+  const atMs = Date.parse(text);
+  if (!(atMs > 0)) throw invalid(`invalid time "${text}": use a timestamp such as 2026-01-02T13:23:37Z`);
+  return atMs;
 }

@@ -8,7 +8,7 @@ import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
 import { Filter, Search, matches } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Loaded, NoMatch } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { AttentionList } from "../overview/attention.tsx";
 import { NodeBadges, useNodeHealth, withHealth } from "./node-state.tsx";
@@ -84,11 +84,7 @@ export function NodesPage(): VNode {
               columns={columns}
               rows={nodes.map((node) => withHealth(node, health)).filter(isShown)}
               keyOf={({ id }) => id}
-              empty={
-                <Empty icon="search" title="No node matches">
-                  Change the search or the filters.
-                </Empty>
-              }
+              empty={<NoMatch title="No node matches" />}
             />
           </Card>
         )}

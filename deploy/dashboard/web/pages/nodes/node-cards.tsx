@@ -12,25 +12,13 @@ import { Meter } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { TASK_COLUMNS } from "../../ui/task-table.tsx";
 import { Time, timeText } from "../../ui/time.tsx";
+import { Tags } from "../resources/lists.tsx";
 
 const AVAILABILITIES: Readonly<Record<string, string>> = {
   active: "Active",
   pause: "Paused: it gets no new tasks",
   drain: "Drained: its tasks move to other nodes",
 };
-
-function tags(texts: readonly string[]): VNode | undefined {
-  if (texts.length === 0) return undefined;
-  return (
-    <span class="node-tags">
-      {texts.map((text) => (
-        <span key={text} class="tag">
-          {text}
-        </span>
-      ))}
-    </span>
-  );
-}
 
 export function DetailsCard({ node, role }: { readonly node: NodeDetails; readonly role: string }): VNode {
   return (
@@ -52,9 +40,9 @@ export function DetailsCard({ node, role }: { readonly node: NodeDetails; readon
           ["Platform", node.platform],
           ["Kernel", node.kernel],
           ["WireGuard", node.wireguard],
-          ["Labels", tags(node.labels)],
-          ["Engine labels", tags(node.engineLabels)],
-          ["Resources", tags(node.genericResources)],
+          ["Labels", node.labels.length > 0 && <Tags texts={node.labels} />],
+          ["Engine labels", node.engineLabels.length > 0 && <Tags texts={node.engineLabels} />],
+          ["Resources", node.genericResources.length > 0 && <Tags texts={node.genericResources} />],
           ["Joined", <Time key="joined" atMs={node.joinedAtMs} />],
           ["Certificate", node.certExpiresAtMs === 0 ? "" : `Valid until ${timeText(node.certExpiresAtMs)}`],
         ]}

@@ -4,8 +4,8 @@ import "./resources.css";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Link, pathOf } from "../../router.tsx";
-import { Empty } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
+import { capitalize } from "../../../../../proto/base/capitalize.ts";
 
 const SERVICES_SHOWN = 8;
 const WARNINGS_SHOWN = 5;
@@ -52,18 +52,7 @@ export function Warnings({ texts }: { readonly texts: readonly string[] }): VNod
   );
   return (
     <Notice tone="warning" action={more}>
-      {texts
-        .slice(0, count)
-        .map((text) => text.charAt(0).toUpperCase() + text.slice(1))
-        .join("\n")}
+      {texts.slice(0, count).map(capitalize).join("\n")}
     </Notice>
-  );
-}
-
-export function NoMatch(): VNode {
-  return (
-    <Empty icon="search" title="Nothing matches">
-      Change the search or the filters.
-    </Empty>
   );
 }

@@ -6,10 +6,10 @@ import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, useQuery } from "../../router.tsx";
 import { Search, matches } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Empty, Loaded, NoMatch } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { Doctor } from "./doctor.tsx";
-import { NoMatch, ServiceLinks, Tags } from "./lists.tsx";
+import { ServiceLinks, Tags } from "./lists.tsx";
 
 const NETWORK_COLUMNS: readonly Column<NetworkRow>[] = [
   { title: "Network", cell: ({ name }) => <Link to={pathOf("networks", name)}>{name}</Link> },

@@ -7,11 +7,11 @@ import { Link, pathOf, usePastTime, useQuery } from "../../router.tsx";
 import { Filter, Search, matches } from "../../ui/filters.tsx";
 import { Icon } from "../../ui/icon.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Empty, Loaded, NoMatch } from "../../ui/states.tsx";
 import { Badge } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { Time } from "../../ui/time.tsx";
-import { NoMatch, Tags } from "./lists.tsx";
+import { Tags } from "./lists.tsx";
 
 const COLUMNS: readonly Column<FileRow>[] = [
   { title: "Name", cell: ({ name }) => name },

@@ -8,10 +8,10 @@ import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, usePastTime, useQuery } from "../../router.tsx";
 import { Filter, Search, matches } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
-import { Empty, ErrorNotice, Loaded } from "../../ui/states.tsx";
+import { Empty, ErrorNotice, Loaded, NoMatch } from "../../ui/states.tsx";
 import { Badge } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { NoMatch, ServiceLinks, Warnings } from "./lists.tsx";
+import { ServiceLinks, Warnings } from "./lists.tsx";
 import { useRequest } from "./request.ts";
 import { VolumeActivityTables } from "./volume-activity.tsx";
 

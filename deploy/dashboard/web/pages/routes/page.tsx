@@ -6,9 +6,8 @@ import { useView } from "../../connection/calls.ts";
 import { usePastTime, useQuery } from "../../router.tsx";
 import { Search, matches } from "../../ui/filters.tsx";
 import { Page } from "../../ui/layout.tsx";
-import { Empty, Loaded } from "../../ui/states.tsx";
+import { Empty, Loaded, NoMatch } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
-import { NoMatch } from "../resources/lists.tsx";
 import { RouteTable, RouterTable } from "./tables.tsx";
 
 export function RoutesPage(): VNode {

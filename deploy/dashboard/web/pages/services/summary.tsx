@@ -5,6 +5,7 @@ import type { ServiceSummary } from "../../../api/services.ts";
 import { Link, pathOf } from "../../router.tsx";
 import { Notice } from "../../ui/status.tsx";
 import { Time } from "../../ui/time.tsx";
+import { Properties } from "../../ui/layout.tsx";
 
 export function Summary({ service }: { readonly service: ServiceSummary }): VNode {
   const { crash, image, job, mode, ports, replicas, revision, stack, updatedAtMs } = service;
@@ -22,16 +23,7 @@ export function Summary({ service }: { readonly service: ServiceSummary }): VNod
   ];
   return (
     <>
-      <dl class="service-summary">
-        {items
-          .filter(([, value]) => value !== false)
-          .map(([name, value]) => (
-            <div key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </div>
-          ))}
-      </dl>
+      <Properties class="service-summary" items={items} />
       {crash !== undefined && (
         <Notice tone="error" title="Its tasks keep failing">
           {crash.reason}

@@ -1,0 +1,36 @@
+// Finds the services and nodes of a snapshot.
+
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
+import { matchRef } from "../../../../proto/model/ref.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { nodeName } from "../../../../proto/model/node-name.ts";
+
+export function findService({ services }: Snapshot, ref = ""): NormalizedService | undefined {
+  const found = matchRef(ref, [...services.values()], { nameIs: ({ spec }) => spec.name === ref });
+  if (found.length > 1) throw invalid(`"${ref}" matches ${found.length} services: use a name or a full ID`);
+  return found[0];
+}
+
+export function requireService(snapshot: Snapshot, ref = ""): NormalizedService {
+  const service = findService(snapshot, ref);
+  if (service === undefined) throw new SwarmError("NotFound", `service ${ref} not found`);
+  return service;
+}
+
+/** Leaves out the services that are being removed. */
+export function activeServices({ services }: Snapshot): NormalizedService[] {
+  return [...services.values()].filter(({ pendingDelete }) => !pendingDelete);
+}
+
+export function requireNode({ nodes }: Snapshot, ref = ""): NormalizedNode {
+  const node = nodes.get(ref) ?? nodes.values().find((each) => nodeName(each) === ref);
+  if (node === undefined) throw new SwarmError("NotFound", `node ${ref} not found`);
+  return node;
+}
+
+/** Returns the ID of a node that no longer exists. */
+export function nameOfNode({ nodes }: Snapshot, id: string): string {
+  const node = nodes.get(id);
+  return node === undefined ? id : nodeName(node);
+}
