@@ -55,7 +55,7 @@ const service = (parts) => {
 };
 const container = (parts) => service({ task: { container: parts } });
 const mount = (parts) => container({ mounts: [{ type: Mount_Type.VOLUME, ...parts }] });
-const route = (parts) => service({ routes: { routes: [{ host: "example.com", ...parts }] } });
+const route = (parts) => service({ routes: { routes: [{ hosts: ["example.com"], ...parts }] } });
 const schedule = (parts) => [...service({ backups: { schedules: [parts] } }), ["setBackupSchedule", parts]];
 const cluster = (parts) => calls(["swarmInit", "updateCluster"], { spec: ClusterSpec.create(parts) });
 const network = (parts) => {
@@ -114,7 +114,7 @@ const REQUESTS = {
   "--acme-dns-job": cluster({ acme: { dns: { job: "dns" } } }),
   "a route": route({}),
   "this route option": route({ options: { exact: true } }),
-  "a route with protocol=https or the default host": route({ host: "*" }),
+  "a route with protocol=https or the default host": route({ hosts: ["*"] }),
   "a redirect without a service": cluster({ router: { redirects: { routes: [{}] } } }),
   "a router or ACME setting": [...cluster({ router: { accessLog: true } }), ...cluster({ acme: {} })],
   autoscaling: service({ autoscale: { max: 3 } }),
@@ -194,7 +194,7 @@ volumes: { data: { x-tsswarm: { backup: { schedule: "@daily" } } } }`;
   const local = { version: () => Promise.resolve({ version: "0.2.0" }) };
   for (const plan of [[], ["--plan"]]) {
     const words = ["stack", "deploy", "-c", "-", "--resolve-image", "never", ...plan, "shop"];
-    const { code, err } = await runCommand(words, { input, local, control: {} });
+    const { code, err } = await runCommand(words, { input: Buffer.from(input), local, control: {} });
     assert.match(err, /a backup destination or schedule needs tsswarm 0\.3\.0 or later/);
     assert.equal(code, 1);
   }

@@ -128,8 +128,17 @@ test("an older leader or daemon gives an error instead of dropping the policy", 
   );
   checkLeaderSupports({ name: "deployStack", request: { part: shop(web()).spec } }, leader);
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
-  for (const line of ["service create FLAG db:1", "service update FLAG db", "swarm init FLAG", "swarm update FLAG"]) {
-    const { code, err } = await runCommand(line.replace("FLAG", "--on-volume-unavailable=wait").split(" "), { local });
+  const control = { getService: () => Promise.resolve({ id: "s1", spec: shop(web()).spec.services[0].spec }) };
+  for (const line of [
+    "service create --no-resolve-image FLAG db:1",
+    "service update FLAG db",
+    "swarm init FLAG",
+    "swarm update FLAG",
+  ]) {
+    const { code, err } = await runCommand(line.replace("FLAG", "--on-volume-unavailable=wait").split(" "), {
+      local,
+      control,
+    });
     assert.equal(code, 1, line);
     assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/, line);
   }

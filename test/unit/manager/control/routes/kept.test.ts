@@ -88,9 +88,13 @@ test("an older leader or daemon is an error only if the request has routes", asy
   assert.throws(deploying(web("x-tsswarm: {routes: 'x.test:80'}")), /a route needs every manager at tsswarm 0\.3\.0/);
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
   for (const line of [
-    "service create --route a:1 web",
+    "service create --no-resolve-image --route a:1 web",
     "swarm init --router-access-log",
     "swarm update --router-access-log",
   ])
-    assert.match((await runCommand(line.split(" "), { local })).err, /needs tsswarm 0\.3\.0 or later/, line);
+    assert.match(
+      (await runCommand(line.split(" "), { local, control: {} })).err,
+      /needs tsswarm 0\.3\.0 or later/,
+      line,
+    );
 });
