@@ -1,16 +1,17 @@
 // `tsswarm why`: explains what blocks a task or service, each node's verdict, and the smallest change that would help.
 
+import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/state.ts";
 import type { Command } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import type { NodeVerdict, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
-import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/state.ts";
+import { TaskState } from "../../proto/gen/objects.ts";
 import { taskJson } from "../docker/json/objects.ts";
 import type { Json } from "../docker/json/value.ts";
-import { type Context, print } from "./context.ts";
-import { checkPortConflicts } from "../client/operations/service/port-conflicts.ts";
+import { portConflictWarnings } from "../client/operations/service/port-conflicts.ts";
+import { type Context, print, warn } from "./context.ts";
 import { table } from "./format/table.ts";
 
 export function addWhy(command: Command, context: Context): void {
@@ -25,7 +26,8 @@ export function addWhy(command: Command, context: Context): void {
       const answer = await control.why({ ref }, { signal: context.signal });
       if (format === "json") print(context, JSON.stringify(whyJson(answer), null, 4));
       else print(context, whyText(answer, { ref, nowMs: context.now() }));
-      await checkPortConflicts(context, new Set(answer.tasks.flatMap(({ task }) => task?.serviceId ?? [])));
+      const serviceIds = new Set(answer.tasks.flatMap(({ task }) => task?.serviceId ?? []));
+      for (const warning of await portConflictWarnings(context, serviceIds)) warn(context, warning);
     });
 }
 

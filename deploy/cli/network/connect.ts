@@ -4,7 +4,7 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { labelsOf } from "../options.ts";
-import { updateService } from "../service/update.ts";
+import { runUpdate } from "../service/update.ts";
 
 export interface ConnectOptions {
   readonly alias?: readonly string[];
@@ -38,7 +38,7 @@ export async function connect(context: Context, { network, target }: Pair, optio
     ...alias.map((name) => `alias=${name}`),
     ...[...ip, ...ip6].map((address) => `ip=${address}`),
   ];
-  await updateService(context, target, { networkAdd: [fields.join(",")], detach });
+  await runUpdate(context, target, { networkAdd: [fields.join(",")], detach });
 }
 
 export async function disconnect(
@@ -46,7 +46,7 @@ export async function disconnect(
   { network, target }: Pair,
   { detach }: ConnectOptions,
 ): Promise<void> {
-  if (await isService(context, target)) await updateService(context, target, { networkRm: [network], detach });
+  if (await isService(context, target)) await runUpdate(context, target, { networkRm: [network], detach });
   else await (await context.networks()).disconnect(network, target);
 }
 

@@ -6,6 +6,8 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
 import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
+import { withNodeNames } from "../../client/operations/service/plan.ts";
 import { type Context, print, warn } from "../context.ts";
 import { printPlan } from "../service/plan.ts";
 import { movePlanText } from "../volume/move-text.ts";
@@ -13,7 +15,6 @@ import { untilDrainMoved } from "../volume/move-wait.ts";
 import { changeNode } from "./change.ts";
 import { untilRoutersDrained } from "./drain-routers.ts";
 import { untilDrained } from "./drain-wait.ts";
-import { nodeRef } from "../../client/operations/node/ref.ts";
 
 export interface DrainOptions {
   readonly force?: boolean;
@@ -85,5 +86,5 @@ async function showPlan(
 ): Promise<void> {
   const plan = await planOf(context, refs, { force, warningsOnly: false, ...(moveVolumes && { moveVolumes }) });
   if (plan.moves !== undefined && plan.moves.volumes.length > 0) print(context, movePlanText(plan.moves));
-  await printPlan(context, plan);
+  printPlan(context, await withNodeNames(context, plan));
 }

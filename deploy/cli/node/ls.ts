@@ -5,11 +5,11 @@ import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { isDegraded } from "../../../proto/model/network/path-check.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
-import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
-import { type Context, warn } from "../context.ts";
 import { capitalize } from "../../../proto/base/capitalize.ts";
+import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
+import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";
+import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
@@ -53,7 +53,7 @@ export async function listNodes(
     .map(({ description }) => `a manager is locked: ${unlockAdvice(description.hostname)}`);
   for (const warning of [...warnings, ...locked, ...fullDisks(nodes.map(normalizeNode))])
     warn(context, `WARNING: ${warning}`);
-  warnOfPortConflicts(context, programPorts);
+  for (const port of programPorts) warn(context, portConflictWarning(port));
 }
 
 function fullDisks(nodes: readonly NormalizedNode[]): readonly string[] {

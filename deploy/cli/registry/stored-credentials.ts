@@ -1,30 +1,16 @@
 // Looks up the user's stored credentials for commands that contact registries.
 
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { type CredentialContext, readCredentials } from "../../docker/credentials/credentials.ts";
+import type { CredentialContext } from "../../docker/credentials/credentials.ts";
+import { HELPER_MS, findCredentials } from "../../client/operations/registry/credentials.ts";
 import { type Context, warn } from "../context.ts";
-
-/** A credential helper may prompt for a password. */
-const HELPER_MS = 120_000;
 
 export function credentialStoreOptions({ env, signal }: Context): CredentialContext {
   return { env, signal, helperMs: HELPER_MS };
 }
 
-/**
- * Returns undefined for anonymous access. Unreadable credentials only cause a warning, because many images are public.
- */
-export async function storedCredentials(context: Context, registry: string): Promise<RegistryLogin | undefined> {
-  const env = context.page === undefined ? context.env : context.page.credentialEnv;
-  if (env === undefined) return undefined;
-  try {
-    return await readCredentials(registry, { ...credentialStoreOptions(context), env });
-  } catch (error) {
-    if (!isSwarmError(error, "FailedPrecondition")) throw error;
-    warn(context, `WARNING: continuing without credentials for ${registry}: ${errorText(error)}`);
-    return undefined;
-  }
+export function storedCredentials(context: Context, registry: string): Promise<RegistryLogin | undefined> {
+  return findCredentials(context, { registry, credentialEnv: context.env }, ({ message }) => warn(context, message));
 }
 
 /** GitLab sets the variable for every job, so it gets no warning. */

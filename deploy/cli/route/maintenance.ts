@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import { ROUTE_MAINTENANCE } from "../../../proto/model/routes/features.ts";
-import { type Context, print } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
+import { setRouteMaintenance } from "../../client/operations/route/maintenance.ts";
+import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
-import { untilApplied } from "./wait.ts";
 
 const MODES = {
   on: "Respond to every request for one or more routes with 503 and their error page",
@@ -21,11 +21,8 @@ export function addMaintenance(parent: Command, context: Context): void {
       .argument("<route...>")
       .action(async (refs: readonly string[]) => {
         await requireFeature(context, ROUTE_MAINTENANCE);
-        const control = await context.control();
         await forEachRef(context, refs, async (ref) => {
-          const request = { ref, enabled: mode === "on" };
-          const { serviceId } = await control.setRouteMaintenance(request, { signal: context.signal });
-          await untilApplied(context, [serviceId]);
+          await setRouteMaintenance(context, { ref, enabled: mode === "on" }, ({ message }) => warn(context, message));
           print(context, ref);
         });
       });

@@ -6,10 +6,11 @@ import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { FileRequest, SetFileRequest } from "../../../proto/gen/files.ts";
 import { normalizeFile, normalizeService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
-import { type Context, failureText, print, warn } from "../context.ts";
-import { untilApplied } from "../route/wait.ts";
-import { converge } from "../service/progress.ts";
 import { count } from "../../../proto/base/count.ts";
+import { convergeService } from "../../client/operations/service/converge.ts";
+import { untilApplied } from "../../client/operations/route/wait.ts";
+import { type Context, failureText, print, warn } from "../context.ts";
+import { showProgress } from "../service/progress.ts";
 
 export interface SetOptions {
   readonly detach?: boolean;
@@ -29,7 +30,8 @@ export async function setFile(context: Context, request: SetFileRequest, options
   const updates = length === 0 ? "" : `; updating ${count(length, "service")}`;
   print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
   for (const warning of warnings) warn(context, `WARNING: ${warning}`);
-  if (options.detach !== true) await untilApplied(context, routedServiceIds);
+  if (options.detach !== true)
+    await untilApplied(context, { serviceIds: routedServiceIds }, ({ message }) => warn(context, message));
   if (length === 0) return;
   await untilInSpecs(context, { kind: request.kind, ref: id });
   if (options.detach === true) return;
@@ -60,7 +62,8 @@ async function waitFor(
       await (await context.control()).getService({ ref: serviceId }, { signal }),
     );
     name = spec.name;
-    if (!isJob(spec)) await converge(context, { serviceId, quiet: quiet || !isAlone });
+    if (!isJob(spec))
+      await showProgress(context, { quiet: quiet || !isAlone }, (on) => convergeService(context, { serviceId }, on));
     const reach =
       (updateStatus?.canary ?? 0) > 0 ? "canary updated, the other tasks wait for `service promote`" : "updated";
     if (!quiet && !signal.aborted) print(context, `${name}: ${isJob(spec) ? "applies from the next run" : reach}`);

@@ -1,7 +1,10 @@
 // Options shared by several subcommands of `tsswarm service`.
 
 import type { Command } from "commander";
+import type { ImageOptions } from "../../client/operations/service/prepare.ts";
 import { addSwitch } from "../options.ts";
+import type { Context } from "../context.ts";
+import type { FlagValues } from "./flags/types.ts";
 
 export function addDetachFlag(command: Command): Command {
   return addSwitch(command, {
@@ -12,4 +15,14 @@ export function addDetachFlag(command: Command): Command {
 
 export function addQuietFlag(command: Command): Command {
   return command.option("-q, --quiet", "Suppress progress output");
+}
+
+/** The options that `create` and `update` share. */
+export function changeOptions({ env }: Context, given: FlagValues): ImageOptions & { readonly detach: boolean } {
+  return {
+    resolveImage: given["resolveImage"] === false ? "never" : "always",
+    credentialEnv: env,
+    withRegistryAuth: given["withRegistryAuth"] === true,
+    detach: given["detach"] === true,
+  };
 }

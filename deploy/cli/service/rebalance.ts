@@ -1,6 +1,7 @@
 // `tsswarm service rebalance`: moves running tasks to nodes that have fewer.
 
 import type { Command } from "commander";
+import { rebalanceServices } from "../../client/operations/service/control.ts";
 import { type Context, print, warn } from "../context.ts";
 import { table } from "../format/table.ts";
 import { parseIntegerFlag } from "../options.ts";
@@ -15,19 +16,14 @@ export function addRebalance(command: Command, context: Context): void {
     )
     .option("--dry-run", "Show the moves without applying them")
     .action(async (refs: readonly string[], options: { maxMoves?: number; dryRun?: boolean }) => {
-      const { dryRun = false, maxMoves = 0 } = options;
-      const control = await context.control();
-      const { moves, warnings } = await control.rebalance(
-        { refs: [...refs], maxMoves, dryRun },
-        { signal: context.signal },
-      );
-      for (const warning of warnings) warn(context, warning);
+      const moves = await rebalanceServices(context, { ...options, refs }, ({ message }) => warn(context, message));
       if (moves.length === 0) {
         print(context, "Nothing to move: the tasks are spread as evenly as the nodes allow.");
         return;
       }
       const rows = moves.map(({ taskName, from, to, reason }) => [taskName, from, to, reason]);
       print(context, table([["TASK", "FROM", "TO", "WHY"], ...rows]).trimEnd());
-      if (!dryRun) print(context, "Moving in the background. Use `tsswarm service ps` to check progress.");
+      if (options.dryRun !== true)
+        print(context, "Moving in the background. Use `tsswarm service ps` to check progress.");
     });
 }

@@ -1,12 +1,13 @@
 // The subcommands of `tsswarm service` that work with revisions: history, diff and rollback.
 
 import type { Command } from "commander";
+import { rollbackService } from "../../client/operations/service/rollback.ts";
 import type { Context } from "../context.ts";
 import type { ListOptions } from "../format/list.ts";
 import { FORMAT_HELP, parseIntegerFlag } from "../options.ts";
 import { serviceDiff, serviceHistory } from "./history.ts";
 import { addDetachFlag, addQuietFlag } from "./options.ts";
-import { rollbackService } from "./rollback.ts";
+import { showProgress } from "./progress.ts";
 
 export function addRevisions(command: Command, context: Context): void {
   command
@@ -34,11 +35,8 @@ export function addRevisions(command: Command, context: Context): void {
   addQuietFlag(addDetachFlag(command.command("rollback").description("Revert changes to a service's configuration")))
     .option("--to <uint>", "Revision to roll back to (default: the previous one)")
     .argument("<service>")
-    .action((ref: string, options: { to?: string; detach?: boolean; quiet?: boolean }) =>
-      rollbackService(context, ref, {
-        to: options.to === undefined ? 0 : parseIntegerFlag(options.to, { flag: "--to", min: 1, max: 4_294_967_295 }),
-        detach: options.detach === true,
-        quiet: options.quiet === true,
-      }),
-    );
+    .action((ref: string, { detach, quiet, to }: { to?: string; detach?: boolean; quiet?: boolean }) => {
+      const revision = to === undefined ? 0 : parseIntegerFlag(to, { flag: "--to", min: 1, max: 4_294_967_295 });
+      return showProgress(context, { ref, quiet }, (on) => rollbackService(context, { ref, revision, detach }, on));
+    });
 }

@@ -7,15 +7,17 @@ import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { effectiveSettingsJson, serviceJson } from "../../docker/json/objects.ts";
 import { mergeJson } from "../../docker/json/swarm/json-paths.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
+import { clusterSettings } from "../../client/queries/cluster-settings.ts";
+import { networkNameResolver } from "../../client/queries/network-names.ts";
+import { prettyService } from "../../client/describe/service/pretty.ts";
+import { removeService } from "../../client/operations/service/control.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { nodeRef } from "../../client/operations/node/ref.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
-import { clusterSettings } from "../../client/queries/cluster-settings.ts";
-import { networkNameResolver } from "../../client/queries/network-names.ts";
-import { createService } from "./create.ts";
+import { runCreate } from "./create.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { addFlags } from "./flags/flags.ts";
 import { MODE_FLAG, MODE_HELP } from "./flags/mode.ts";
@@ -23,14 +25,13 @@ import { addListFlags } from "./flags/list-flags.ts";
 import { type LogsFlags, showLogs } from "./logs.ts";
 import { listServices } from "./ls.ts";
 import { addDetachFlag } from "./options.ts";
-import { prettyService } from "../../client/describe/service/pretty.ts";
 import { PLAN_HELP } from "./plan.ts";
 import { addRebalance } from "./rebalance.ts";
 import { addRevisions } from "./revisions.ts";
 import { scaleServices } from "./scale.ts";
 import { addUpdateControl } from "./update-control.ts";
 import { type TaskListOptions, printTasks } from "./tasks.ts";
-import { updateService } from "./update.ts";
+import { runUpdate } from "./update.ts";
 
 export function addService(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
@@ -49,7 +50,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .argument("<image>")
     .argument("[command...]")
     .action((image: string, args: readonly string[], options: FlagValues) =>
-      createService(context, { image, args, given: options }),
+      runCreate(context, { image, args, given: options }),
     );
 
   withSpecFlags("update")
@@ -67,7 +68,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .option("--canary-duration <duration>", "How long --canary-traffic compares the versions (default 5m)")
     .option("-q, --quiet", "Suppress progress output")
     .argument("<service>")
-    .action((ref: string, options: FlagValues) => updateService(context, ref, options));
+    .action((ref: string, options: FlagValues) => runUpdate(context, ref, options));
 
   command
     .command("ls")
@@ -170,12 +171,10 @@ export function addService(command: Command, context: Context, words?: readonly 
     .alias("remove")
     .description("Remove one or more services")
     .argument("<service...>")
-    .action(async (refs: readonly string[]) => {
-      const control = await context.control();
-      await forEachRef(context, refs, async (ref) => {
-        const { warning } = await control.removeService({ ref }, { signal });
-        if (warning !== undefined) warn(context, warning);
+    .action((refs: readonly string[]) =>
+      forEachRef(context, refs, async (ref) => {
+        await removeService(context, { ref }, ({ message }) => warn(context, message));
         print(context, ref);
-      });
-    });
+      }),
+    );
 }

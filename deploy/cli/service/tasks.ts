@@ -1,7 +1,7 @@
 // The table of `service ps` and `node ps`: the tasks of each slot, newest first, older ones marked as history.
 
 import { humanDuration } from "../../../proto/base/units.ts";
-import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
+import { type Task, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import {
   type NormalizedNode,
@@ -18,13 +18,13 @@ import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
-import { warnOfPortConflicts } from "../../client/operations/service/port-conflicts.ts";
-import { SHORT_ID } from "./ls.ts";
+import { capitalize } from "../../../proto/base/capitalize.ts";
 import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
 import { portText } from "../../client/describe/service/summary.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
+import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";
+import { type Context, warn } from "../context.ts";
+import { type Columns, type Row, printList } from "../format/list.ts";
+import { SHORT_ID } from "./ls.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];
@@ -76,10 +76,8 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
       warn(context, `WARNING: ${withBackupAges(note, context.now())}`);
   const services = new Set(tasks.map(({ serviceId }) => serviceId));
   if (options.quiet !== true)
-    warnOfPortConflicts(
-      context,
-      programPorts.filter(({ serviceId }) => services.has(serviceId)),
-    );
+    for (const port of programPorts.filter(({ serviceId }) => services.has(serviceId)))
+      warn(context, portConflictWarning(port));
 }
 
 /** Returns IDs instead of names if `nodes` is undefined. */

@@ -1,10 +1,10 @@
 // `tsswarm service pause|resume|promote`: manual control of an update in progress.
 
 import type { Command } from "commander";
-import { SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
-import { type Context, print } from "../context.ts";
+import { type SteerRequest, steerUpdate } from "../../client/operations/service/control.ts";
+import type { Context } from "../context.ts";
 import { addDetachFlag, addQuietFlag } from "./options.ts";
-import { converge } from "./progress.ts";
+import { showProgress } from "./progress.ts";
 
 interface WaitOptions {
   readonly detach?: boolean;
@@ -12,34 +12,22 @@ interface WaitOptions {
 }
 
 export function addUpdateControl(command: Command, context: Context): void {
-  const { PAUSE, PROMOTE, RESUME } = SteerUpdateRequest_Action;
+  const steer =
+    (action: SteerRequest["action"]) =>
+    (ref: string, { detach, quiet }: WaitOptions) =>
+      showProgress(context, { ref, quiet }, (on) => steerUpdate(context, { ref, action, detach }, on));
 
   command
     .command("pause")
     .description("Pause a service update in progress")
     .argument("<service>")
-    .action(async (ref: string) => {
-      await steer(context, ref, PAUSE);
-    });
+    .action(steer("pause"));
 
   addQuietFlag(addDetachFlag(command.command("resume").description("Resume a paused service update")))
     .argument("<service>")
-    .action(async (ref: string, options: WaitOptions) => wait(context, await steer(context, ref, RESUME), options));
+    .action(steer("resume"));
 
   addQuietFlag(addDetachFlag(command.command("promote").description("Promote a canary and update the remaining tasks")))
     .argument("<service>")
-    .action(async (ref: string, options: WaitOptions) => wait(context, await steer(context, ref, PROMOTE), options));
-}
-
-/** Returns the service ID. */
-async function steer(context: Context, ref: string, action: SteerUpdateRequest_Action): Promise<string> {
-  const control = await context.control();
-  const { id } = await control.steerUpdate({ ref, action }, { signal: context.signal });
-  print(context, ref);
-  return id;
-}
-
-async function wait(context: Context, serviceId: string, options: WaitOptions): Promise<void> {
-  if (options.detach === true) return;
-  await converge(context, { serviceId, quiet: options.quiet === true });
+    .action(steer("promote"));
 }

@@ -1,34 +1,32 @@
 // `tsswarm stack deploy` and `stack diff`: sends the stack to the managers, which plan and run the deployment.
 
+import { Action } from "../../../proto/model/service/stack.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { Action } from "../../../proto/model/service/stack.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { planLines, planSummary } from "../../client/operations/stack/report.ts";
 import { type Context, print, warn } from "../context.ts";
-import { credentialsToSend } from "../registry/cluster-credentials.ts";
 import { allowedStack } from "./allow.ts";
 import type { DeployFlags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
 import { followDeployment, schedulesOf } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";
 import { withRetries } from "./retry.ts";
-import { planLines, planSummary } from "../../client/operations/stack/report.ts";
 import { withStorableOptions } from "./older-managers.ts";
 
 export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {
   if (flags.plan === true) return showPlan(context, name, flags);
-  const { stack, unchecked } = await prepare(context, name, flags);
+  const { logins, stack, unchecked } = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
   const specs = stack.services.map(({ spec }) => normalizeServiceSpec(spec));
-  const logins = flags.withRegistryAuth === true ? await credentialsToSend(context, specs) : undefined;
   const warnings = flags.detach === true ? await rollbackWarnings(context, name, specs) : [];
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   const routed = specs.filter((spec) => routesOf(spec).length > 0).map((spec) => spec.name);
@@ -71,7 +69,7 @@ async function prepare(context: Context, name: string, flags: DeployFlags): Prom
     builds.length === 0
       ? undefined
       : await (await import("./build.ts")).buildImages(context, { stack: name, builds }, flags);
-  return withDigests(context, await withStorableOptions(context, spec), flags.resolveImage, built);
+  return withDigests(context, await withStorableOptions(context, spec), flags, built);
 }
 
 async function send(

@@ -1,20 +1,21 @@
 // Shows the progress of a deployment, across leader changes. It only watches: interrupting it does not affect the
 // deployment.
 
+import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { Deployment, DeploymentProgress, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
-import { Action, DeploymentState, STACK_LABEL, StepKind, hasEnded } from "../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn } from "../context.ts";
-import { untilServed } from "../route/wait.ts";
-import { withRetries } from "./retry.ts";
 import { actionLines, failureText, stepLines } from "../../client/operations/stack/report.ts";
+import { untilServed } from "../../client/operations/route/wait.ts";
+import { type Context, print, warn } from "../context.ts";
+import { showProgress } from "../service/progress.ts";
+import { withRetries } from "./retry.ts";
 
 const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;
@@ -46,7 +47,9 @@ export async function followDeployment(context: Context, request: StackRequest, 
   }
   const routed = deployment.isRemoval ? [] : (options.routed ?? (await routedServices(context, deployment.stack)));
   const services = steps.filter(({ kind, name }) => kind === StepKind.SERVICE && routed.includes(name));
-  await untilServed(context, { serviceIds: services.map(({ objectId }) => objectId), quiet });
+  await showProgress(context, { quiet }, (on) =>
+    untilServed(context, { serviceIds: services.map(({ objectId }) => objectId) }, on),
+  );
   if (unchecked.length > 0) {
     const outcome = `Stack ${deployment.stack} is ${isChange ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";

@@ -10,10 +10,10 @@ import { parseRange } from "../../../proto/model/routes/validate.ts";
 import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid } from "../../../proto/base/errors.ts";
+import { fetchRouting } from "../../client/queries/routes.ts";
+import { untilApplied } from "../../client/operations/route/wait.ts";
 import { type Context, warn } from "../context.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
-import { fetchRouting } from "../../client/queries/routes.ts";
-import { untilApplied } from "../route/wait.ts";
 
 export interface RouterOptions {
   readonly routerConstraintAdd?: readonly string[];
@@ -114,7 +114,8 @@ export async function untilRouterFlagsApplied(context: Context, options: RouterO
   if (routerFlagsOf(options) === undefined) return;
   const { routers, sites } = await fetchRouting(context, []);
   if (routers.length === 0) warn(context, "WARNING: no node matches the router constraints, so no route is served");
-  else if (sites[0] !== undefined) await untilApplied(context, [sites[0].route.serviceId]);
+  else if (sites[0] !== undefined)
+    await untilApplied(context, { serviceIds: [sites[0].route.serviceId] }, ({ message }) => warn(context, message));
 }
 
 function changedRedirects(before: RouterConfig, options: RouterOptions): RouterConfig["redirects"] {

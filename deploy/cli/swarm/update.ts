@@ -2,22 +2,23 @@
 
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
-import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
+import { type VolumePolicy, ClusterSpec } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
-import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { checkRequests } from "../../client/compatibility.ts";
-import { type DefaultLogOptions, addDefaultLogFlags, warnOfDefaultLogFlags, defaultLogOf } from "./default-log.ts";
+import { retryOnConflict } from "../../client/retry-conflict.ts";
+import { untilServed } from "../../client/operations/route/wait.ts";
+import { type Context, print, warn } from "../context.ts";
+import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
+import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
+import { showProgress } from "../service/progress.ts";
+import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
+import { type DefaultLogOptions, addDefaultLogFlags, defaultLogOf, warnOfDefaultLogFlags } from "./default-log.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
 import { reportAutolock } from "./autolock.ts";
 import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
 import { type EncryptionOptions, addEncryptionFlags, encryptionOf, untilEncryptionApplied } from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
 import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
-import { type Context, print, warn } from "../context.ts";
-import { untilServed } from "../route/wait.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
-import { addSwitch, addUnsupportedFlags, validatedBy, parseIntegerFlag } from "../options.ts";
-import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 import { type RouterOptions, addRouterFlags, changedRouter, untilRouterFlagsApplied } from "./router.ts";
@@ -146,7 +147,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   await untilEncryptionApplied(context, options);
   await untilRouterFlagsApplied(context, options);
   if ((dashboardRoute ?? "none") !== "none" || options.routerRedirectAdd !== undefined)
-    await untilServed(context, { serviceIds: [""], quiet: false });
+    await showProgress(context, { quiet: false }, (on) => untilServed(context, { serviceIds: [""] }, on));
   if (options.networkIsolation !== undefined) await reportIsolation(context, options.networkIsolation);
 }
 

@@ -2,6 +2,7 @@
 
 import { never } from "../../base/assert.ts";
 import { type CronSchedule, type RestartPolicy, RestartPolicy_Condition } from "../../gen/specs.ts";
+import { SwarmError } from "../../base/errors.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
 
 type Spec = Pick<NormalizedServiceSpec, "mode">;
@@ -61,4 +62,18 @@ export function restartPolicyOf(spec: Pick<NormalizedServiceSpec, "mode" | "task
   const { restart } = spec.task;
   if (!isJob(spec) || restart.condition !== RestartPolicy_Condition.ANY) return restart;
   return { ...restart, condition: RestartPolicy_Condition.ON_FAILURE };
+}
+
+/**
+ * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `errorMessage` for global modes.
+ */
+export function withReplicas(
+  mode: NormalizedServiceSpec["mode"],
+  replicas: number,
+  errorMessage = "replicas can only be used with replicated or replicated-job mode",
+): NormalizedServiceSpec["mode"] {
+  if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
+  if (mode.$case === "replicatedJob")
+    return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
+  throw new SwarmError("FailedPrecondition", errorMessage);
 }

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { UINT32_MAX, parseInteger } from "../../../../proto/base/integer.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { SERVICE_MODES } from "../../../../proto/model/service/mode.ts";
+import { SERVICE_MODES, withReplicas } from "../../../../proto/model/service/mode.ts";
 import type { Flag } from "./types.ts";
 
 type Mode = NormalizedServiceSpec["mode"];
@@ -27,23 +27,12 @@ export function parseServiceMode(name: string): Mode {
   }
 }
 
-/**
- * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `errorMessage` for global modes.
- */
-export function withReplicas(mode: Mode, replicas: number, errorMessage: string): Mode {
-  if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
-  if (mode.$case === "replicatedJob")
-    return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
-  throw new SwarmError("FailedPrecondition", errorMessage);
-}
-
 /** The managers enforce the limit, so a count above it exits with 1 rather than 125. */
 export const REPLICAS: Flag = {
   flag: "--replicas <uint>",
   help: "Number of tasks",
   set: (spec, value) => {
     const replicas = parseInteger(value, "--replicas", { min: 0, max: UINT32_MAX });
-    const errorMessage = "replicas can only be used with replicated or replicated-job mode";
-    return { ...spec, mode: withReplicas(spec.mode, replicas, errorMessage) };
+    return { ...spec, mode: withReplicas(spec.mode, replicas) };
   },
 };

@@ -1,28 +1,43 @@
-// Asks the local daemon to resolve an image name to a digest (see agent/image/lookup/lookup.ts), and prints its warnings.
+// Asks the daemon about a service's image: its digest (see agent/image/lookup/lookup.ts) and its VOLUME paths.
 
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../../proto/gen/local.ts";
-import type { ImageVolumes, ServiceSpec } from "../../../../proto/gen/specs.ts";
-import { parseImageReference, tagOfImage } from "../../../../proto/model/image/reference.ts";
-import type { NormalizedService } from "../../../../proto/model/objects.ts";
-import { pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
-import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../../proto/rpc/image-volumes.ts";
-import { type Context, warn } from "../../../cli/context.ts";
-import { storedCredentials } from "../../../cli/registry/stored-credentials.ts";
-import type { FlagValues } from "../../../cli/service/flags/types.ts";
+import type { ImageVolumes, RegistryLogin, ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { parseImageReference } from "../../../../proto/model/image/reference.ts";
+import { type VolumesLookup, VOLUMES_LOOKUP_MS, lookUpImageVolumes } from "../../../../proto/rpc/image-volumes.ts";
+import type { OnProgress, OperationClient } from "../../operation.ts";
+import { type CredentialEnv, findCredentials } from "../registry/credentials.ts";
 
 /** An empty digest means that each node resolves the name itself. */
 export type Pinned = Omit<ResolveImageResponse, "warning">;
 
-const UNPINNED: Pinned = { digest: "", platforms: [] };
+export const UNPINNED: Pinned = { digest: "", platforms: [] };
 
-/** Sets exit status 1, without aborting the command, if the lookup failed and the service keeps its current digest. */
-export async function lookUpImage(context: Context, request: ResolveImageRequest): Promise<Pinned> {
-  const local = await context.local();
+/** The lookup failed, and the service keeps its current digest. The rest of the change goes ahead. */
+export interface ImageKept {
+  readonly kind: "image-kept";
+  readonly image: string;
+}
+
+/** Throws InvalidArgument for an invalid name. */
+export async function lookUpImage(
+  client: OperationClient,
+  {
+    credentialEnv,
+    ...query
+  }: Omit<ResolveImageRequest, "login"> & {
+    readonly login?: RegistryLogin | undefined;
+    readonly credentialEnv?: CredentialEnv | undefined;
+  },
+  onProgress: OnProgress<ImageKept>,
+): Promise<Pinned> {
+  const { domain: registry } = parseImageReference(query.reference);
+  const login = query.login ?? (await findCredentials(client, { registry, credentialEnv }, onProgress));
+  const local = await client.local();
   try {
-    const found = await local.resolveImage({ ...request, withVolumes: true }, { signal: context.signal });
-    if (found.warning !== "") warn(context, found.warning);
-    if (found.kept === true) context.exit(1);
+    const found = await local.resolveImage({ ...query, login, withVolumes: true }, { signal: client.signal });
+    if (found.warning !== "") onProgress({ kind: "warning", message: found.warning });
+    if (found.kept === true) onProgress({ kind: "image-kept", image: query.reference });
     return found;
   } catch (error) {
     // Older daemons cannot resolve digests.
@@ -31,51 +46,12 @@ export async function lookUpImage(context: Context, request: ResolveImageRequest
   }
 }
 
-/** `service` is the service being updated, if any. Throws InvalidArgument for an invalid name. */
-export async function pinnedImage(
-  context: Context,
-  {
-    image,
-    given,
-    service,
-  }: { readonly image: string; readonly given: FlagValues; readonly service?: NormalizedService },
-): Promise<Pinned> {
-  if (given["resolveImage"] === false || image === "") return UNPINNED;
-  const login = await storedCredentials(context, parseImageReference(image).domain);
-  return lookUpImage(context, { reference: image, login, current: service && pinnedImageOf(service) });
-}
-
-/** The image that an update pins the service to, or undefined if it keeps its current image. */
-export async function newlyPinned(
-  context: Context,
-  service: NormalizedService,
-  given: FlagValues,
-): Promise<Pinned | undefined> {
-  const { image } = given;
-  if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
-  if (typeof image === "string") return pinnedImage(context, { image, given, service });
-  const current = pinnedImageOf(service);
-  const mayBeRebuilt = current.digest !== "" && tagOfImage(current.image) !== undefined;
-  if (given["force"] !== true || given["resolveImage"] === false || !mayBeRebuilt) return undefined;
-  const found = await lookUpImage(context, {
-    reference: current.image,
-    login: undefined,
-    current,
-    onlyIfRebuilt: true,
-  });
-  // An older daemon ignores `onlyIfRebuilt` and returns the registry's digest.
-  return found.local === undefined ? undefined : found;
-}
-
-/** The VOLUME paths of the spec's image, from the lookup that pinned it or from the images on this node. */
+/** Without `registry`, only the images on the daemon's node are checked. */
 export async function imageVolumesOf(
-  context: Context,
+  client: OperationClient,
   spec: ServiceSpec | undefined,
-  pinned?: Pinned,
+  registry?: VolumesLookup["registry"],
 ): Promise<ImageVolumes | undefined> {
-  return pinned?.volumes ?? requestImageVolumes(context, { container: spec?.task?.container });
-}
-
-export async function requestImageVolumes(context: Context, lookup: VolumesLookup): Promise<ImageVolumes | undefined> {
-  return lookUpImageVolumes(await context.local(), lookup, { signal: context.signal, timeoutMs: VOLUMES_LOOKUP_MS });
+  const options = { signal: client.signal, timeoutMs: VOLUMES_LOOKUP_MS };
+  return lookUpImageVolumes(await client.local(), { container: spec?.task?.container, registry }, options);
 }

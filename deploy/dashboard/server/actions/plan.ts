@@ -1,14 +1,12 @@
 // Plans an action with the CLI's `--plan`, or describes it if its command has none.
 
 import { never } from "../../../../proto/base/assert.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
 import { PlannedTask_Action } from "../../../../proto/gen/control.ts";
 import type { Context } from "../../../cli/context.ts";
-import { parseCanary } from "../../../cli/service/canary.ts";
-import { imageVolumesOf } from "../../../client/operations/service/images.ts";
-import { nodeText, showPlan, taskSummary } from "../../../cli/service/plan.ts";
-import { earlierSpec } from "../../../cli/service/rollback.ts";
 import { planLines, planSummary } from "../../../client/operations/stack/report.ts";
+import { nodeText, taskSummary } from "../../../client/operations/service/plan.ts";
+import { parseCanary } from "../../../cli/service/update.ts";
+import { planRollbackService } from "../../../client/operations/service/rollback.ts";
 import type { Action, Plan, PlannedTaskRow } from "../../api/actions.ts";
 import { type Caller, contextFor, runCli } from "./cli.ts";
 import { type CliCommand, commandOf } from "./command.ts";
@@ -104,17 +102,8 @@ async function showPlanOf(context: Context, action: Action, command: CliCommand)
 }
 
 async function showRollbackPlan(context: Context, ref: string, revision: number): Promise<void> {
-  const service = await (await context.control()).getService({ ref }, { signal: context.signal });
-  const spec = await earlierSpec(context, service, revision);
-  const missing = revision === 0 ? "previous specification" : `revision ${revision}`;
-  if (spec === undefined) throw new SwarmError("FailedPrecondition", `service ${ref} has no ${missing}`);
-  // In a request, absent schedules would keep the current ones.
-  const backups = spec.backups ?? (service.spec?.backups && { schedules: [] });
-  await showPlan(context, {
-    id: service.id,
-    spec: { ...spec, backups },
-    imageVolumes: await imageVolumesOf(context, spec),
-  });
+  const plan = await planRollbackService(context, { ref, revision });
+  context.page?.showTasks(plan, (id) => plan.nodeNames.get(id) ?? id);
 }
 
 function noteOf(action: Action): string {

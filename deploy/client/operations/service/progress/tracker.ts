@@ -1,0 +1,76 @@
+// Tracks a service and its tasks from watch events.
+
+import { StoreChange_Action } from "../../../../../proto/gen/control.ts";
+import type { UpdateStatus } from "../../../../../proto/gen/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedTask,
+  normalizeService,
+  normalizeTask,
+} from "../../../../../proto/model/objects.ts";
+import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
+import { isRollback } from "../../../../../proto/model/service/update-plan.ts";
+import type { WatchUpdate } from "../../../follow.ts";
+
+export interface ConvergeRequest {
+  readonly serviceId: string;
+  /** When the last update before this change started, or 0 if there was none. */
+  readonly updateBeforeMs?: number;
+  /** The user requested a rollback, so rolling back is not a failure. */
+  readonly isRollback?: boolean;
+}
+
+export class ServiceTracker {
+  /** Undefined once it is removed. */
+  service: NormalizedService | undefined;
+  rolledBack: string | undefined;
+  readonly #request: ConvergeRequest;
+  readonly #tasks = new Map<string, NormalizedTask>();
+  #canaryStartedAtMs: number | undefined;
+  /** As of the last status that had a traffic canary. */
+  #isCanaryPending = false;
+
+  constructor(request: ConvergeRequest) {
+    this.#request = request;
+  }
+
+  get tasks(): readonly NormalizedTask[] {
+    return [...this.#tasks.values()];
+  }
+
+  get hadCanary(): boolean {
+    return this.#canaryStartedAtMs !== undefined && this.service?.updateStatus?.startedAtMs === this.#canaryStartedAtMs;
+  }
+
+  /** Whether an update without a canary overtook a traffic canary, which therefore was never promoted. */
+  get isCanarySuperseded(): boolean {
+    const status = this.service?.updateStatus;
+    return this.#isCanaryPending && status?.trafficCanary === undefined && !isRollback(status);
+  }
+
+  take({ changes, isSnapshot }: WatchUpdate): void {
+    if (isSnapshot) {
+      this.service = undefined;
+      this.#tasks.clear();
+    }
+    for (const { action, object } of changes) {
+      const gone = action === StoreChange_Action.REMOVE;
+      if (object?.$case === "service") {
+        this.service = gone || object.value.pendingDelete ? undefined : normalizeService(object.value);
+        const { updateStatus: status } = object.value;
+        this.#noteRollback(status);
+        if (status?.trafficCanary !== undefined) this.#isCanaryPending = status.canary > 0;
+        if (pendingCanary(status) !== undefined) this.#canaryStartedAtMs = status?.startedAtMs;
+      } else if (object?.$case === "task") {
+        if (gone) this.#tasks.delete(object.value.id);
+        else this.#tasks.set(object.value.id, normalizeTask(object.value));
+      }
+    }
+  }
+
+  #noteRollback(status: UpdateStatus | undefined): void {
+    const { isRollback: isMeant = false, updateBeforeMs = 0 } = this.#request;
+    if (status === undefined || isMeant || !isRollback(status) || status.startedAtMs === updateBeforeMs) return;
+    this.rolledBack = status.reason === "" ? status.message : status.reason;
+  }
+}

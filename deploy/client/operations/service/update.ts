@@ -1,0 +1,123 @@
+// Updates a service, or plans that.
+
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import type { PlanServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
+import { tagOfImage } from "../../../../proto/model/image/reference.ts";
+import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { TRAFFIC_CANARIES } from "../../../../proto/model/routes/features.ts";
+import { withReplicas } from "../../../../proto/model/service/mode.ts";
+import { withoutStaleEdits } from "../../../docker/json/swarm/api-spec.ts";
+import { requireFeature } from "../../compatibility.ts";
+import type { OnProgress, OperationClient } from "../../operation.ts";
+import { type ChangeRequest, type ServiceProgress, changeService, currentService, followChange } from "./change.ts";
+import { type ImageKept, type Pinned, UNPINNED, lookUpImage } from "./images.ts";
+import { type TaskPlan, planService } from "./plan.ts";
+import { type ImageOptions, needsLookup, prepareSpecs } from "./prepare.ts";
+
+export interface UpdateRequest
+  extends ChangeRequest, ImageOptions, Pick<UpdateServiceRequest, "canary" | "trafficCanary"> {
+  /** Is resolved again even if the service already has this name. */
+  readonly image?: string | undefined;
+  readonly replicas?: number | undefined;
+  /** Replaces the tasks even if nothing changes. */
+  readonly force?: boolean | undefined;
+  /** Returns a copy with any other changes. It is called again if another client updates the service first. */
+  readonly edit?: ((spec: NormalizedServiceSpec) => NormalizedServiceSpec) | undefined;
+}
+
+/** What is looked up only once, because a slow lookup would make every attempt conflict. */
+interface Lookups {
+  readonly before: NormalizedService;
+  readonly pinned: Pinned | "unchanged";
+  readonly logins: RegistryLogins | undefined;
+}
+
+export async function updateService(
+  client: OperationClient,
+  request: UpdateRequest,
+  onProgress: OnProgress<ServiceProgress>,
+): Promise<NormalizedService> {
+  let first: Lookups | undefined;
+  const response = await changeService(client, request.ref, async (before) => {
+    const { change, lookups } = await prepare(client, { ...request, before, first }, onProgress);
+    first ??= lookups;
+    return { ...change, imageResolved: true, logins: first.logins };
+  });
+  return followChange(client, { ...response, detach: request.detach }, onProgress);
+}
+
+export async function planUpdateService(
+  client: OperationClient,
+  request: UpdateRequest,
+  onProgress: OnProgress<ImageKept>,
+): Promise<TaskPlan> {
+  const before = await currentService(client, request.ref);
+  const { change } = await prepare(client, { ...request, before, withRegistryAuth: false }, onProgress);
+  return planService(client, change);
+}
+
+export function editedSpec(
+  before: NormalizedServiceSpec,
+  { edit, force, image, replicas }: Omit<UpdateRequest, "ref">,
+): NormalizedServiceSpec {
+  if (image === "") throw invalid("--image must not be empty");
+  const spec = edit?.(before) ?? before;
+  const container = { ...spec.task.container, image: image ?? spec.task.container.image };
+  const task = { ...spec.task, container, forceUpdate: spec.task.forceUpdate + Number(force === true) };
+  return { ...spec, task, mode: replicas === undefined ? spec.mode : withReplicas(spec.mode, replicas) };
+}
+
+type Attempt = UpdateRequest & { readonly before: NormalizedService; readonly first?: Lookups | undefined };
+
+async function prepare(
+  client: OperationClient,
+  attempt: Attempt,
+  onProgress: OnProgress<ImageKept>,
+): Promise<{ readonly change: PlanServiceRequest; readonly lookups: Lookups }> {
+  const { before, canary, first, trafficCanary } = attempt;
+  // An older daemon would drop the canary and update all tasks.
+  if (trafficCanary !== undefined) await requireFeature(client, TRAFFIC_CANARIES);
+  const edited = editedSpec(before.spec, attempt);
+  const { image: name } = edited.task.container;
+  const image = name === before.spec.task.container.image ? attempt.image : name;
+  const pinned = await pinnedImage(client, { ...attempt, image }, onProgress);
+  const withRegistryAuth = first === undefined && attempt.withRegistryAuth;
+  const request = { ...attempt, withRegistryAuth, services: [{ spec: edited, before, pinned }] };
+  const { logins, services } = await prepareSpecs(client, request, onProgress);
+  const { imageVolumes, spec = edited } = services[0] ?? {};
+  return {
+    change: { id: before.id, spec: withoutStaleEdits(spec), imageVolumes, canary, trafficCanary },
+    lookups: { before, pinned, logins },
+  };
+}
+
+async function pinnedImage(
+  client: OperationClient,
+  attempt: Attempt,
+  onProgress: OnProgress<ImageKept>,
+): Promise<Lookups["pinned"]> {
+  const { before, credentialEnv, first, force, image, ref, resolveImage } = attempt;
+  if (first !== undefined && first.pinned !== "unchanged") {
+    const isStale = imageWithDigest(before.spec.task.container) !== imageWithDigest(first.before.spec.task.container);
+    if (!isStale) return first.pinned;
+    if (image === undefined) return "unchanged";
+    if (first.pinned.failure !== undefined)
+      throw new SwarmError(
+        "FailedPrecondition",
+        `the image of service ${ref} was changed during the lookup: try again`,
+      );
+  }
+  const current = pinnedImageOf(before);
+  if (image !== undefined) {
+    const query = { reference: image, current, credentialEnv };
+    if (needsLookup(attempt, query)) return lookUpImage(client, query, onProgress);
+    return resolveImage === "never" ? UNPINNED : "unchanged";
+  }
+  const mayBeRebuilt = first === undefined && current.digest !== "" && tagOfImage(current.image) !== undefined;
+  if (force !== true || resolveImage === "never" || !mayBeRebuilt) return "unchanged";
+  const found = await lookUpImage(client, { reference: current.image, current, onlyIfRebuilt: true }, onProgress);
+  // An older daemon ignores `onlyIfRebuilt` and returns the registry's digest.
+  return found.local === undefined ? "unchanged" : found;
+}
