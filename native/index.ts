@@ -53,7 +53,7 @@ export { type FileLock, lockFile } from "./file-lock.ts";
 export { NO_EGRESS_HOOK, lacksEgressHook } from "./network/egress-hook.ts";
 export { ownedFirewallMessage } from "./network/owned-firewall.ts";
 export { type KernelCheck, NO_MEMORY_CONTROLLER, checkKernel } from "./kernel-checks.ts";
-export type { MapElement } from "./network/nftables.ts";
+export type { MapElement } from "./network/nftables-sets.ts";
 export { detachTmpfs, disableCoreDumps, mountPrivateTmpfs } from "./memory.ts";
 export { type HeldSocket, SocketHolder, closeSocketsExcept, copySocket, hasSocket } from "./socket-holder.ts";
 export type { OpenedSockets } from "./network/sockets.ts";

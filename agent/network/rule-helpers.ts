@@ -36,7 +36,7 @@ export const TO_OWN_ADDRESS: readonly Expression[] = [expressions.fibDestination
 export const TO_OWN_PORT: readonly Expression[] = [
   ...TO_OWN_ADDRESS,
   meta(META.L4PROTO, R.A),
-  payload({ base: 2, offset: 2, length: 2 }, R.B),
+  payload({ base: "transport", offset: 2, length: 2 }, R.B),
 ];
 /** Matches DNATed connections, which arrived through a published port. */
 export const TRANSLATED: readonly Expression[] = [
@@ -97,14 +97,14 @@ export function isAddress(
   operator: number = COMPARE.EQ,
 ): readonly Expression[] {
   const bytes = ipBytes(address);
-  const from = { base: 1, offset: bytes.length === 4 ? offset.v4 : offset.v6, length: bytes.length } as const;
+  const from = { base: "network", offset: bytes.length === 4 ? offset.v4 : offset.v6, length: bytes.length } as const;
   return [payload(from, R.A), compare(R.A, bytes, operator)];
 }
 
 function compareSubnet(subnet: string, offset: AddressOffset, operator: number): readonly Expression[] {
   const range = networkOf(toIpRange(subnet));
   return [
-    payload({ base: 1, offset: range.bits === 32 ? offset.v4 : offset.v6, length: range.bits / 8 }, R.A),
+    payload({ base: "network", offset: range.bits === 32 ? offset.v4 : offset.v6, length: range.bits / 8 }, R.A),
     mask(R.A, toBytes(netmaskOf(range))),
     compare(R.A, toBytes(range), operator),
   ];

@@ -1,21 +1,12 @@
-// nftables messages that complement nftables.ts: regular and device chains, sets, verdict maps, and anonymous maps that
+// nftables messages that complement nftables.ts: regular and device chains, sets, maps, and anonymous maps that
 // belong to a single rule. Pure.
 
-import {
-  type Attribute,
-  FLAGS,
-  type NetlinkMessage,
-  type ReceivedMessage,
-  attributeList,
-  decodeAttributes,
-  text,
-  u32be,
-} from "./netlink-bytes.ts";
-import { ANONYMOUS_MAP, verdictData } from "./nftables-statements.ts";
-import type { ChainName, TableName } from "./nftables.ts";
+import { type Attribute, type NetlinkMessage, type ReceivedMessage, attributeList, text } from "./netlink-bytes.ts";
+import { NFTA, type Values, dataValue, decode, encode, message, repliesOf } from "./nftables-attributes.ts";
+import { VERDICT, verdictData } from "./nftables-expressions.ts";
+import { ANONYMOUS_MAP } from "./nftables-statements.ts";
+import { type ChainName, type TableName, addBaseChain } from "./nftables.ts";
 
-const SUBSYSTEM = 10;
-const MESSAGE = { NEWCHAIN: 3, DELCHAIN: 5, DELRULE: 8, NEWSET: 9, NEWSETELEM: 12, DELSETELEM: 14 } as const;
 const SET_FLAG = { ANONYMOUS: 1, CONSTANT: 2, MAP: 8, TIMEOUT: 16, EVAL: 32 } as const;
 const DATA_VERDICT = 0xffffff00;
 /** A netlink attribute holds at most 64 KiB, so long lists are split across messages. */
@@ -31,32 +22,19 @@ export const DEVICE_HOOK: { readonly INGRESS: number; readonly EGRESS: number } 
 /** nft's key type numbers. Each part of a concatenation takes six bits. */
 export const TYPE = { IPV4: 7, IPV6: 8, PROTOCOL: 12, SERVICE: 13, INTEGER: 4 } as const;
 
-function message(
-  kind: number,
-  table: TableName,
-  rest: { readonly flags?: number; readonly attributes: readonly Attribute[] },
-): NetlinkMessage {
-  return {
-    type: (SUBSYSTEM << 8) | kind,
-    flags: FLAGS.ACK | (rest.flags ?? 0),
-    header: Buffer.from([table.family, 0, 0, 0]),
-    attributes: [[1, table.table], ...rest.attributes],
-  };
-}
-
 /** Creates a regular chain, which is only reached from other chains, unless it exists. */
 export function addChain(name: ChainName): NetlinkMessage {
-  return message(MESSAGE.NEWCHAIN, name, { flags: FLAGS.CREATE, attributes: [[3, name.chain]] });
+  return message("NEWCHAIN", name.family, encode(NFTA.CHAIN, { TABLE: name.table, NAME: name.chain }));
 }
 
 /** The chain must be empty and unreferenced. */
 export function deleteChain(name: ChainName): NetlinkMessage {
-  return message(MESSAGE.DELCHAIN, name, { attributes: [[3, name.chain]] });
+  return message("DELCHAIN", name.family, encode(NFTA.CHAIN, { TABLE: name.table, NAME: name.chain }));
 }
 
 /** Deletes all rules of a chain. */
 export function flushChain(name: ChainName): NetlinkMessage {
-  return message(MESSAGE.DELRULE, name, { attributes: [[2, name.chain]] });
+  return message("DELRULE", name.family, encode(NFTA.RULE, { TABLE: name.table, CHAIN: name.chain }));
 }
 
 /** Creates a filter chain on one interface's ingress or egress hook. Egress needs Linux 5.16. */
@@ -64,25 +42,13 @@ export function addDeviceChain(
   name: ChainName,
   base: { readonly hook: number; readonly device: string },
 ): NetlinkMessage {
-  return message(MESSAGE.NEWCHAIN, name, {
-    flags: FLAGS.CREATE,
-    attributes: [
-      [3, name.chain],
-      [
-        4,
-        [
-          [1, u32be(base.hook)],
-          [2, u32be(0)],
-          [3, base.device],
-        ],
-      ],
-      [7, "filter"],
-    ],
-  });
+  return addBaseChain(name, { ...base, type: "filter", priority: 0 });
 }
 
 export interface SetName extends TableName {
   readonly set: string;
+  /** Identifies an anonymous map within its batch. */
+  readonly id?: number;
 }
 
 /** A key's type and length, with each part padded to 4 bytes. */
@@ -92,18 +58,12 @@ export interface KeyKind {
 }
 
 export function addSet(name: SetName, key: KeyKind): NetlinkMessage {
-  return message(MESSAGE.NEWSET, name, {
-    flags: FLAGS.CREATE,
-    attributes: setAttributes({ name: name.set, key, flags: 0 }),
-  });
+  return newSet(name, key, {});
 }
 
 /** Creates a set with a packet and byte counter per element. Needs Linux 5.7. */
 export function addCountingSet(name: SetName, key: KeyKind): NetlinkMessage {
-  return message(MESSAGE.NEWSET, name, {
-    flags: FLAGS.CREATE,
-    attributes: [...setAttributes({ name: name.set, key, flags: 0 }), [17, [[1, "counter"]]]],
-  });
+  return newSet(name, key, { EXPR: encode(NFTA.EXPR, { NAME: "counter" }) });
 }
 
 /** Creates a dynamic set, which rules can add to and whose elements expire. */
@@ -113,20 +73,22 @@ export function addCache(
 ): NetlinkMessage {
   const forMs = Buffer.alloc(8);
   forMs.writeBigUInt64BE(BigInt(key.forMs));
-  const attributes = setAttributes({ name: name.set, key, flags: SET_FLAG.TIMEOUT | SET_FLAG.EVAL });
-  return message(MESSAGE.NEWSET, name, {
-    flags: FLAGS.CREATE,
-    attributes: [...attributes, [9, [[1, u32be(key.max)]]], [11, forMs]],
-  });
+  const size = encode(NFTA.SET_DESC, { SIZE: key.max });
+  return newSet(name, key, { FLAGS: SET_FLAG.TIMEOUT | SET_FLAG.EVAL, DESC: size, TIMEOUT: forMs });
+}
+
+export function addMap(name: SetName, { data, key }: Pick<AnonymousMap, "key" | "data">): NetlinkMessage {
+  return newSet(name, key, { FLAGS: SET_FLAG.MAP, DATA_TYPE: data.type, DATA_LEN: data.length });
 }
 
 /** Creates a map from keys to chains. */
 export function addVerdictMap(name: SetName, key: KeyKind): NetlinkMessage {
-  const attributes = setAttributes({ name: name.set, key, flags: SET_FLAG.MAP });
-  return message(MESSAGE.NEWSET, name, {
-    flags: FLAGS.CREATE,
-    attributes: [...attributes, [6, u32be(DATA_VERDICT)], [7, u32be(0)]],
-  });
+  return addMap(name, { key, data: { type: DATA_VERDICT, length: 0 } });
+}
+
+export interface MapElement {
+  readonly key: Uint8Array;
+  readonly data: Uint8Array;
 }
 
 export interface AnonymousMap {
@@ -134,7 +96,7 @@ export interface AnonymousMap {
   readonly id: number;
   readonly key: KeyKind;
   readonly data: KeyKind;
-  readonly elements: readonly { readonly key: Uint8Array; readonly data: Uint8Array }[];
+  readonly elements: readonly MapElement[];
 }
 
 /** Creates a map for the single rule that uses it, which must be in the same batch. */
@@ -142,56 +104,40 @@ export function addAnonymousMap(
   table: TableName,
   { id, key, data, elements }: AnonymousMap,
 ): readonly NetlinkMessage[] {
-  const flags = SET_FLAG.ANONYMOUS | SET_FLAG.CONSTANT | SET_FLAG.MAP;
-  return [
-    message(MESSAGE.NEWSET, table, {
-      flags: FLAGS.CREATE,
-      attributes: [
-        ...setAttributes({ name: ANONYMOUS_MAP, key, flags }),
-        [6, u32be(data.type)],
-        [7, u32be(data.length)],
-        [9, [[1, u32be(elements.length)]]],
-        [10, u32be(id)],
-      ],
-    }),
-    ...chunked(elements).map((part) =>
-      message(MESSAGE.NEWSETELEM, table, {
-        flags: FLAGS.CREATE,
-        attributes: [
-          [2, ANONYMOUS_MAP],
-          [3, part.map((each) => element(each.key, [1, each.data]))],
-          [4, u32be(id)],
-        ],
-      }),
-    ),
-  ];
+  const name = { ...table, set: ANONYMOUS_MAP, id };
+  const map = newSet(name, key, {
+    FLAGS: SET_FLAG.ANONYMOUS | SET_FLAG.CONSTANT | SET_FLAG.MAP,
+    DATA_TYPE: data.type,
+    DATA_LEN: data.length,
+    DESC: encode(NFTA.SET_DESC, { SIZE: elements.length }),
+  });
+  return [map, ...addElements(name, elements)];
+}
+
+export function addElements(name: SetName, elements: readonly MapElement[]): readonly NetlinkMessage[] {
+  const encoded = elements.map(({ data, key }) => element(key, dataValue(data)));
+  return elementMessages("NEWSETELEM", name, encoded);
 }
 
 /** Existing keys are ignored. */
 export function addKeys(name: SetName, keys: readonly Uint8Array[]): readonly NetlinkMessage[] {
-  return chunked(keys).map((part) =>
-    elementMessage(
-      MESSAGE.NEWSETELEM,
-      name,
-      part.map((key) => element(key)),
-    ),
-  );
+  const encoded = keys.map((key) => element(key));
+  return elementMessages("NEWSETELEM", name, encoded);
 }
 
 /** Deletes from a set or map. A missing key fails the batch. */
 export function deleteKeys(name: SetName, keys: readonly Uint8Array[]): readonly NetlinkMessage[] {
-  return chunked(keys).map((part) =>
-    elementMessage(
-      MESSAGE.DELSETELEM,
-      name,
-      part.map((key) => element(key)),
-    ),
-  );
+  const encoded = keys.map((key) => element(key));
+  return elementMessages("DELSETELEM", name, encoded);
 }
 
 /** Deletes all elements of a set or map. */
 export function flushSet(name: SetName): NetlinkMessage {
-  return message(MESSAGE.DELSETELEM, name, { attributes: [[2, name.set]] });
+  return message("DELSETELEM", name.family, elementList(name));
+}
+
+export function dumpElements(name: SetName): NetlinkMessage {
+  return message("GETSETELEM", name.family, elementList(name));
 }
 
 export interface VerdictElement {
@@ -201,20 +147,20 @@ export interface VerdictElement {
 }
 
 export function addVerdicts(name: SetName, elements: readonly VerdictElement[]): readonly NetlinkMessage[] {
-  return chunked(elements).map((part) =>
-    elementMessage(
-      MESSAGE.NEWSETELEM,
-      name,
-      part.map(({ key, chain }) => element(key, verdictData("goto", chain))),
-    ),
-  );
+  const encoded = elements.map(({ chain, key }) => element(key, verdictData(VERDICT.GOTO, chain)));
+  return elementMessages("NEWSETELEM", name, encoded);
+}
+
+/** Parses a dumpElements reply for a map. */
+export function elementsOf(messages: readonly ReceivedMessage[]): readonly MapElement[] {
+  return dumpedElements(messages).map(({ DATA, KEY }) => ({ key: valueOf(KEY), data: valueOf(DATA) }));
 }
 
 /** Parses a dumpElements reply for a verdict map, or for a set, in which case `chain` is empty. */
 export function verdictsOf(messages: readonly ReceivedMessage[]): readonly VerdictElement[] {
-  return dumpedElements(messages).map((each) => ({
-    key: Buffer.from(nested(each, [1, 1])),
-    chain: text(nested(each, [2, 2, 2])),
+  return dumpedElements(messages).map(({ DATA, KEY }) => ({
+    key: valueOf(KEY),
+    chain: text(decode(NFTA.VERDICT, decode(NFTA.DATA, DATA).VERDICT).CHAIN),
   }));
 }
 
@@ -222,62 +168,51 @@ export function verdictsOf(messages: readonly ReceivedMessage[]): readonly Verdi
 export function countersOf(
   messages: readonly ReceivedMessage[],
 ): ReadonlyMap<string, Readonly<Record<"packets" | "bytes", number>>> {
+  const count = (bytes: Buffer | undefined): number => Number(bytes?.readBigUInt64BE() ?? 0);
   return new Map(
-    dumpedElements(messages).map((each) => {
-      const counter = decodeAttributes(nested(each, [7, 2]));
-      const count = (type: number): number => Number(counter.get(type)?.readBigUInt64BE() ?? 0);
-      return [nested(each, [1, 1]).toString("hex"), { bytes: count(1), packets: count(2) }];
+    dumpedElements(messages).map(({ EXPR, KEY }) => {
+      const { BYTES, PACKETS } = decode(NFTA.COUNTER, decode(NFTA.EXPR, EXPR).DATA);
+      return [valueOf(KEY).toString("hex"), { bytes: count(BYTES), packets: count(PACKETS) }];
     }),
   );
 }
 
-function dumpedElements(messages: readonly ReceivedMessage[]): readonly Buffer[] {
-  return messages
-    .filter(({ type }) => type === ((SUBSYSTEM << 8) | MESSAGE.NEWSETELEM))
-    .flatMap(({ payload }) => attributeList(nested(payload.subarray(4), [3])).map(([, each]) => each));
+function dumpedElements(
+  messages: readonly ReceivedMessage[],
+): readonly Record<keyof typeof NFTA.SET_ELEM, Buffer | undefined>[] {
+  return repliesOf(messages, "NEWSETELEM")
+    .flatMap(({ bytes }) => attributeList(decode(NFTA.SET_ELEM_LIST, bytes).ELEMENTS ?? Buffer.alloc(0)))
+    .map(([, each]) => decode(NFTA.SET_ELEM, each));
 }
 
-/** Returns a nested attribute, or an empty buffer if it is missing. */
-function nested(bytes: Buffer, types: readonly number[]): Buffer {
-  return types.reduce((outer, type) => decodeAttributes(outer).get(type) ?? Buffer.alloc(0), bytes);
+function valueOf(data: Buffer | undefined): Buffer {
+  return Buffer.from(decode(NFTA.DATA, data).VALUE ?? []);
 }
 
-function element(key: Uint8Array, data?: Attribute): Attribute {
-  return [
-    1,
-    [
-      [1, [[1, key]]],
-      [2, data === undefined ? undefined : [data]],
-    ],
-  ];
+function element(key: Uint8Array, data?: readonly Attribute[]): Attribute {
+  return [NFTA.LIST.ELEM, encode(NFTA.SET_ELEM, { KEY: dataValue(key), DATA: data })];
 }
 
-function elementMessage(kind: number, name: SetName, elements: readonly Attribute[]): NetlinkMessage {
-  const flags = kind === MESSAGE.NEWSETELEM ? FLAGS.CREATE : 0;
-  return message(kind, name, {
-    flags,
-    attributes: [
-      [2, name.set],
-      [3, elements],
-    ],
-  });
+function elementList({ id, set, table }: SetName, elements?: readonly Attribute[]): readonly Attribute[] {
+  return encode(NFTA.SET_ELEM_LIST, { TABLE: table, SET: set, ELEMENTS: elements, SET_ID: id });
 }
 
-function setAttributes(set: {
-  readonly name: string;
-  readonly key: KeyKind;
-  readonly flags: number;
-}): readonly Attribute[] {
-  return [
-    [2, set.name],
-    [3, u32be(set.flags)],
-    [4, u32be(set.key.type)],
-    [5, u32be(set.key.length)],
-    ...(set.name === ANONYMOUS_MAP ? [] : [[10, u32be(1)] as const]),
-  ];
+function elementMessages(
+  kind: "NEWSETELEM" | "DELSETELEM",
+  name: SetName,
+  elements: readonly Attribute[],
+): readonly NetlinkMessage[] {
+  return Array.from({ length: Math.ceil(elements.length / ELEMENTS_MAX) }, (_, index) =>
+    message(kind, name.family, elementList(name, elements.slice(index * ELEMENTS_MAX, (index + 1) * ELEMENTS_MAX))),
+  );
 }
 
-function chunked<T>(items: readonly T[]): readonly (readonly T[])[] {
-  const count = Math.ceil(items.length / ELEMENTS_MAX);
-  return Array.from({ length: count }, (_, index) => items.slice(index * ELEMENTS_MAX, (index + 1) * ELEMENTS_MAX));
+/** The kernel requires an ID even for a set with a name. */
+function newSet(
+  { family, id = 1, set, table }: SetName,
+  key: KeyKind,
+  rest: Values<keyof typeof NFTA.SET>,
+): NetlinkMessage {
+  const values = { TABLE: table, NAME: set, FLAGS: 0, KEY_TYPE: key.type, KEY_LEN: key.length, ID: id, ...rest };
+  return message("NEWSET", family, encode(NFTA.SET, values));
 }

@@ -5,6 +5,7 @@ import {
   type MapElement,
   type NetworkWorker,
   nftables,
+  nftablesSets,
   rtnetlink,
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
@@ -87,7 +88,7 @@ export class BridgeKernel {
       ...families.flatMap(([family]) => [
         { protocol: "route" as const, messages: [rtnetlink.dumpAddresses(FAMILY[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpRules(TABLES[family])] },
-        { protocol: "nftables" as const, messages: [nftables.dumpElements(PORTS[family])] },
+        { protocol: "nftables" as const, messages: [nftablesSets.dumpElements(PORTS[family])] },
       ]),
       { protocol: "route", messages: [rtnetlinkNeighbours.dumpNeighbours(0)] },
     ]);
@@ -115,7 +116,7 @@ export class BridgeKernel {
       if (!sameTexts(nftables.rulesOf(rules).map(ruleText), wantedRules.map(ruleText)))
         found.push(`the rules, ${family}`);
       const wantedPorts = elements.filter((element) => element.family === family);
-      if (!sameTexts(nftables.elementsOf(ports).map(elementText), wantedPorts.map(elementText)))
+      if (!sameTexts(nftablesSets.elementsOf(ports).map(elementText), wantedPorts.map(elementText)))
         found.push(`the published ports, ${family}`);
     }
     const bound = new Set(rtnetlinkNeighbours.neighboursOf(lists.at(-1) ?? []).map(neighbourText));

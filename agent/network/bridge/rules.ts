@@ -46,9 +46,9 @@ export const TABLES: Readonly<Record<Family, TableName>> = {
   v4: { family: nftables.FAMILY.IPV4, table: TABLE },
   v6: { family: nftables.FAMILY.IPV6, table: TABLE },
 };
-export const PORTS: Readonly<Record<Family, TableName & { readonly map: string }>> = {
-  v4: { ...TABLES.v4, map: "ports" },
-  v6: { ...TABLES.v6, map: "ports" },
+export const PORTS: Readonly<Record<Family, nftablesSets.SetName>> = {
+  v4: { ...TABLES.v4, set: "ports" },
+  v6: { ...TABLES.v6, set: "ports" },
 };
 /** The comment that identifies our rules in the host's chains. */
 export const MARK = "tsswarm: containers of this node";
@@ -62,7 +62,6 @@ const DATA_TYPE = { v4: (TYPE.IPV4 << 6) | TYPE.SERVICE, v6: (TYPE.IPV6 << 6) | 
 const { NF_FAMILY } = statements;
 export const MASQUERADE_COMMENT = "the way out";
 export const LOOPBACK = "127.0.0.0/8";
-const ELEMENTS_MAX = 1_000;
 
 const { compare, lookup, masquerade, meta, verdict } = expressions;
 const { COMPARE, META, VERDICT } = expressions;
@@ -103,7 +102,7 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
   const toBridge = [meta(META.OIFNAME, R.A), compare(R.A, name)];
   const notToBridge = [meta(META.OIFNAME, R.A), compare(R.A, name, COMPARE.NEQ)];
   const isV4 = family === "v4";
-  const toPort = [...TO_OWN_PORT, ...toMappedPort(family, PORTS[family].map)];
+  const toPort = [...TO_OWN_PORT, ...toMappedPort(family, PORTS[family].set)];
   // A source outside the subnet is genuine if the host routes it to this bridge, as it does link-local addresses.
   const forged = [...fromBridge, ...outside(subnet, SOURCE), ...WRONG_INTERFACE];
   const guard = (comment: string, match: readonly Expression[]): TableRule<Chain> => ({
@@ -164,9 +163,8 @@ export function toMappedPort(family: Family, map: string): readonly Expression[]
   ];
 }
 
-export function portMap(family: Family): Parameters<typeof nftables.addMap>[1] {
+export function portMap(family: Family): Parameters<typeof nftablesSets.addMap>[1] {
   return {
-    name: PORTS[family].map,
     key: { type: KEY_TYPE, length: 8 },
     data: { type: DATA_TYPE[family], length: lengthOf(family) + 4 },
   };
@@ -205,7 +203,7 @@ function familyTable(options: TableOptions): readonly Message[] {
   const table = TABLES[family];
   return [
     nftables.addTable(table),
-    nftables.addMap(table, portMap(family)),
+    nftablesSets.addMap(PORTS[family], portMap(family)),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
     ...tableRules(options).map(({ chain, comment, expressions: list }) =>
       nftables.addRule({ ...table, chain }, { comment, expressions: list }),
@@ -214,29 +212,21 @@ function familyTable(options: TableOptions): readonly Message[] {
 }
 
 export function addPorts(elements: readonly PortElement[]): readonly Message[] {
-  return chunked(elements).map(([family, part]) => nftables.addElements(PORTS[family], part));
+  return byFamily(elements).flatMap(([family, part]) => nftablesSets.addElements(PORTS[family], part));
 }
 
 /** A missing element fails the transaction. */
 export function removePorts(elements: readonly PortElement[]): readonly Message[] {
-  return chunked(elements).map(([family, part]) =>
-    nftables.deleteElements(
+  return byFamily(elements).flatMap(([family, part]) =>
+    nftablesSets.deleteKeys(
       PORTS[family],
       part.map(({ key }) => key),
     ),
   );
 }
 
-/** A netlink attribute holds at most 64 KiB, so long lists are split across messages. */
-function chunked(elements: readonly PortElement[]): readonly (readonly [Family, readonly PortElement[]])[] {
-  return (["v4", "v6"] as const).flatMap((family) => {
-    const own = elements.filter((element) => element.family === family);
-    const count = Math.ceil(own.length / ELEMENTS_MAX);
-    return Array.from({ length: count }, (_, index) => {
-      const from = index * ELEMENTS_MAX;
-      return [family, own.slice(from, from + ELEMENTS_MAX)] as const;
-    });
-  });
+function byFamily(elements: readonly PortElement[]): readonly (readonly [Family, readonly PortElement[]])[] {
+  return [...Map.groupBy(elements, ({ family }) => family)];
 }
 
 /** An element of one family's port map. */

@@ -129,6 +129,8 @@ export class PortCounters {
   }
 
   async #elements(map: string): Promise<ReturnType<typeof nftablesSets.countersOf>> {
-    return nftablesSets.countersOf(await this.#space.nftList("host", nftables.dumpElements({ ...TABLE, map })));
+    return nftablesSets.countersOf(
+      await this.#space.nftList("host", nftablesSets.dumpElements({ ...TABLE, set: map })),
+    );
   }
 }

@@ -24,31 +24,34 @@ const R = { A: 8, B: 9 } as const;
 const DNS_PORT = 53;
 const ICMP = { PROTOCOL: 1, UNREACHABLE: 3 } as const;
 /** The destination port quoted in an ICMP error, after the ICMP header, the quoted IP header and the source port. */
-const QUOTED_PORT = { base: 2, offset: 8 + 20 + 2, length: 2 } as const;
+const QUOTED_PORT = { base: "transport", offset: 8 + 20 + 2, length: 2 } as const;
 const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
 
 function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
-  const { compare, dnat, meta, payload, META } = expressions;
+  const { compare, meta, payload, META } = expressions;
   const redirects = (["udp", "tcp"] as const).map((protocol) => ({
     chain: "output" as const,
     comment: `${protocol} names by port ${ports[protocol]}`,
     expressions: [
-      payload({ base: 1, offset: 16, length: 4 }, R.A),
+      payload({ base: "network", offset: 16, length: 4 }, R.A),
       compare(R.A, ipBytes(DNS_ADDRESS)),
       meta(META.L4PROTO, R.A),
       compare(R.A, Buffer.from([PROTOCOL_NUMBER[protocol]])),
-      payload({ base: 2, offset: 2, length: 2 }, R.A),
+      payload({ base: "transport", offset: 2, length: 2 }, R.A),
       compare(R.A, u16be(DNS_PORT)),
       statements.immediate(R.A, ipBytes(DNS_ADDRESS)),
       statements.immediate(R.B, u16be(ports[protocol])),
-      dnat({ address: R.A, port: R.B }),
+      statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
     ],
   }));
-  const ofServer = [payload({ base: 1, offset: SOURCE.v4, length: 4 }, R.A), compare(R.A, ipBytes(DNS_ADDRESS))];
+  const ofServer = [
+    payload({ base: "network", offset: SOURCE.v4, length: 4 }, R.A),
+    compare(R.A, ipBytes(DNS_ADDRESS)),
+  ];
   const isError = [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([ICMP.PROTOCOL]))],
-    ...[payload({ base: 2, offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],
+    ...[payload({ base: "transport", offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],
     // Conntrack can send queries to a previous port for two minutes. Nothing will listen there again, so let those
     // fail.
     ...[payload(QUOTED_PORT, R.A), compare(R.A, u16be(ports.udp))],

@@ -42,7 +42,7 @@ export function linkLocalRules(interfaces: readonly string[]): readonly TableRul
     ...(["udp", "tcp"] as const).map((protocol) =>
       accept(`DNS over ${protocol}`, [
         ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER[protocol]]))],
-        ...[payload({ base: 2, offset: 2, length: 2 }, R.A), compare(R.A, u16be(DNS_PORT))],
+        ...[payload({ base: "transport", offset: 2, length: 2 }, R.A), compare(R.A, u16be(DNS_PORT))],
       ]),
     ),
     ...interfaces.flatMap((name) =>

@@ -1,6 +1,6 @@
 // Keeps the nftables rules in sync with the local networks and published ports. rules.ts defines the rules.
 
-import { nftables } from "../../../native/index.ts";
+import { nftables, nftablesSets } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { elementText } from "../bridge/kernel.ts";
@@ -86,7 +86,9 @@ export class Firewall {
       if (!sameTexts(rules.map(ruleText), localRules(family, this.#networks).map(ruleText))) return false;
       for (const map of MAPS) {
         const wanted = this.#mappings().filter((mapping) => mapping.family === family && mapping.map === map);
-        const found = nftables.elementsOf(await this.#space.nftList("host", nftables.dumpElements({ ...table, map })));
+        const found = nftablesSets.elementsOf(
+          await this.#space.nftList("host", nftablesSets.dumpElements({ ...table, set: map })),
+        );
         if (!sameTexts(found.map(elementText), wanted.map(elementText))) return false;
       }
     }

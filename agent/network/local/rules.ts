@@ -51,8 +51,6 @@ export const LOCAL_TABLES: Readonly<Record<Family, TableName>> = {
   v6: { family: nftables.FAMILY.IPV6, table: TABLE },
 };
 export const MAPS = ["bound", "ports"] as const;
-/** Elements per message. */
-const ELEMENTS_MAX = 500;
 
 export interface PortMapping extends MapElement {
   readonly family: Family;
@@ -60,7 +58,7 @@ export interface PortMapping extends MapElement {
 }
 
 export function localRules(family: Family, networks: readonly NetworkEntry[]): readonly TableRule[] {
-  const address = payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.B + 1);
+  const address = payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.B + 1);
   const ports = ["prerouting", "output"].flatMap((chain) => [
     {
       chain,
@@ -122,8 +120,8 @@ export function localTable(family: Family, networks: readonly NetworkEntry[]): r
   return [
     ...dropTable(table),
     nftables.addTable(table),
-    nftables.addMap(table, { name: "ports", key, data }),
-    nftables.addMap(table, { name: "bound", key: withAddress, data }),
+    nftablesSets.addMap({ ...table, set: "ports" }, { key, data }),
+    nftablesSets.addMap({ ...table, set: "bound" }, { key: withAddress, data }),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
     ...localRules(family, networks).map(asMessage(table)),
   ];
@@ -146,13 +144,10 @@ export function portMappingMessages(action: "add" | "delete", mappings: readonly
   const messages: Message[] = [];
   for (const family of ["v4", "v6"] as const)
     for (const map of MAPS) {
-      const name = { ...LOCAL_TABLES[family], map };
-      const left = mappings.filter((mapping) => mapping.family === family && mapping.map === map);
-      while (left.length > 0) {
-        const part = left.splice(0, ELEMENTS_MAX);
-        const keys = part.map(({ key }) => key);
-        messages.push(action === "add" ? nftables.addElements(name, part) : nftables.deleteElements(name, keys));
-      }
+      const name = { ...LOCAL_TABLES[family], set: map };
+      const part = mappings.filter((mapping) => mapping.family === family && mapping.map === map);
+      const keys = part.map(({ key }) => key);
+      messages.push(...(action === "add" ? nftablesSets.addElements(name, part) : nftablesSets.deleteKeys(name, keys)));
     }
   return messages;
 }

@@ -38,7 +38,7 @@ export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expr
   const { bridge, dataPathAddr, dataPathPort } = options;
   const toPort = [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
-    ...[payload({ base: 2, offset: 2, length: 2 }, R.A), compare(R.A, u16be(dataPathPort))],
+    ...[payload({ base: "transport", offset: 2, length: 2 }, R.A), compare(R.A, u16be(dataPathPort))],
   ];
   const interfaces = [
     ["the default bridge", interfaceName(bridge)],

@@ -179,11 +179,11 @@ async function ruleDrift(space: NamespaceClient, { plan, host, devices }: Desire
 async function setDrift(space: NamespaceClient, { plan, local }: DesiredMesh): Promise<readonly string[]> {
   const found: string[] = [];
   const elements = (namespace: MeshNamespace, name: SetName): Promise<Received> =>
-    space.nftList(namespace, nftables.dumpElements({ family: name.family, table: name.table, map: name.set }));
+    space.nftList(namespace, nftablesSets.dumpElements(name));
   const known = nftablesSets.verdictsOf(await elements("host", PORTS));
   if (!sameTexts(known.map(elementText), portElements(plan.ports).map(elementText))) found.push("the published ports");
   for (const [set, keys] of hostSets(plan)) {
-    const has = nftables.elementsOf(await elements("host", { ...HOST_TABLE, set }));
+    const has = nftablesSets.elementsOf(await elements("host", { ...HOST_TABLE, set }));
     if (
       !sameTexts(
         has.map(keyText),
@@ -193,7 +193,7 @@ async function setDrift(space: NamespaceClient, { plan, local }: DesiredMesh): P
       found.push(`the set ${set}`);
   }
   for (const [name, keys] of localSets(local)) {
-    const has = nftables.elementsOf(await elements("ingress", name));
+    const has = nftablesSets.elementsOf(await elements("ingress", name));
     if (
       !sameTexts(
         has.map(keyText),

@@ -50,8 +50,8 @@ const VNIS: SetName = { ...HOST_TABLE, set: "vnis" };
 /** Where the IDs of anonymous maps start. Named maps all use ID 1. */
 const FIRST_MAP_ID = 1_000;
 /** VXLAN packet fields, as offsets from the UDP header: the destination port, and the VNI plus a reserved byte. */
-const UDP_PORT = { base: 2, offset: 2, length: 2 } as const;
-const VXLAN_VNI = { base: 2, offset: 12, length: 4 } as const;
+const UDP_PORT = { base: "transport", offset: 2, length: 2 } as const;
+const VXLAN_VNI = { base: "transport", offset: 12, length: 4 } as const;
 const NOBODY = "nobody";
 
 const FILTER_CHAINS: Readonly<Record<string, BaseChain>> = {
@@ -87,7 +87,7 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
       ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
       ...[payload(UDP_PORT, R.A), compare(R.A, u16be(dataPathPort))],
       // The sender comes first, so that packets from nodes need only one lookup.
-      payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
+      payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
       ...ofCluster,
       verdict(VERDICT.DROP),
@@ -99,9 +99,9 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
     comment: `no container speaks to the data path of nodes, ${family}`,
     expressions: [
       ...ofFamily(family),
-      payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+      payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A }),
-      payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
+      payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
       verdict(VERDICT.DROP),
     ],
@@ -336,7 +336,7 @@ function keptRules(port: MeshPort): readonly PortRule[] {
       comment: `a program has it on ${address}`,
       expressions: [
         ...ofFamily(family),
-        payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+        payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
         compare(R.A, ipBytes(address)),
         verdict(VERDICT.ACCEPT),
       ],

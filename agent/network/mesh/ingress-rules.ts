@@ -30,7 +30,7 @@ type TableName = Parameters<typeof nftables.addTable>[0];
 
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
-const { BASE, CT, DIRECTION } = statements;
+const { CT, DIRECTION } = statements;
 const { COMPARE, META, VERDICT, compare, conntrack, mask, meta, payload, verdict } = expressions;
 
 export const INGRESS_TABLE: TableName = { family: nftables.FAMILY.INET, table: "mesh" };
@@ -51,9 +51,9 @@ export interface LocalTask {
   readonly enclosed: boolean;
 }
 /** The last four bytes of the source MAC, and the last two, which are enough to distinguish the nodes of one subnet. */
-const SOURCE_NODE = { base: BASE.LINK, offset: 8, length: 4 } as const;
-const SOURCE_ZONE = { base: BASE.LINK, offset: 10, length: 2 } as const;
-const DESTINATION_NODE = { base: BASE.LINK, offset: 2, length: 4 } as const;
+const SOURCE_NODE = { base: "link", offset: 8, length: 4 } as const;
+const SOURCE_ZONE = { base: "link", offset: 10, length: 2 } as const;
+const DESTINATION_NODE = { base: "link", offset: 2, length: 4 } as const;
 const STATE_NEW = hostU32(8);
 const TCP = 6;
 
@@ -80,7 +80,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
   const cameBy = (index: number): TableRule["expressions"] => [meta(META.IIF, R.A), compare(R.A, hostU32(index))];
   const toLocal = (family: keyof AddressPair): TableRule["expressions"] => [
     ...ofFamily(family),
-    payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+    payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
     statements.inSet({ name: LOCAL[family].set, from: R.A }),
   ];
   const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
@@ -196,7 +196,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       expressions: [
         ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
         ...ofFamily(family),
-        payload({ base: 1, offset: SOURCE[family], length: lengthOf(family) }, R.A),
+        payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
         statements.inSet({ name: INTERNAL_ONLY[family].set, from: R.A }),
         statements.reject("unreachable"),
       ],

@@ -3,7 +3,6 @@
 // address.
 
 import {
-  nftables,
   nftablesSets,
   rtnetlink,
   rtnetlinkLinks,
@@ -60,8 +59,8 @@ export class MeshVeths {
     const links = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
     const routes = await this.#routes();
     const { family, table, set } = INTERNAL_ONLY.v4;
-    const elements = await this.#space.nftList("ingress", nftables.dumpElements({ family, table, map: set }));
-    const enclosed = new Set(nftables.elementsOf(elements).map(({ key }) => ipText(key)));
+    const elements = await this.#space.nftList("ingress", nftablesSets.dumpElements({ family, table, set }));
+    const enclosed = new Set(nftablesSets.elementsOf(elements).map(({ key }) => ipText(key)));
     for (const { name, index } of links) {
       if (!name.startsWith(MESH.veth) || this.#veths.has(name)) continue;
       const found = routes.filter((each) => each.index === index && each.type === TYPE_UNICAST);

@@ -14,7 +14,7 @@ const REPLY_PRIORITY = 100;
 
 /** Returns one transaction that writes the whole table. `targets` holds an IPv4 address for each port. */
 export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<number, string>): readonly Message[] {
-  const { META, compare, dnat, meta, payload } = expressions;
+  const { META, compare, meta, payload } = expressions;
   return [
     ...dropTable(TABLE),
     nftables.addTable(TABLE),
@@ -26,9 +26,9 @@ export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<nu
           ...isAddress(MESH.host.v4, SOURCE),
           ...isAddress(ingressAddress, DESTINATION),
           ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.tcp]))],
-          ...[payload({ base: 2, offset: 2, length: 2 }, R.B), compare(R.B, u16be(port))],
+          ...[payload({ base: "transport", offset: 2, length: 2 }, R.B), compare(R.B, u16be(port))],
           statements.immediate(R.A, ipBytes(address)),
-          dnat({ address: R.A, port: R.B }),
+          statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
         ],
       }),
     ),

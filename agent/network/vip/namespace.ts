@@ -57,7 +57,7 @@ export class VipNamespace {
 
   /** Returns the keys of a set or verdict map. */
   async keys({ set, ...table }: Parameters<typeof nftablesSets.addSet>[0]): Promise<readonly Buffer[]> {
-    const elements = await this.#list(nftables.dumpElements({ ...table, map: set }));
+    const elements = await this.#list(nftablesSets.dumpElements({ ...table, set }));
     return nftablesSets.verdictsOf(elements).map(({ key }) => Buffer.from(key));
   }
 

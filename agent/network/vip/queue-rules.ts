@@ -42,7 +42,7 @@ export function queueRules({ queue, subnets, gone, near }: QueueRuleOptions): re
       ...ofFamily(family),
       ...IS_NEW,
       ...within(subnet, offset),
-      payload({ base: 1, offset: offset[family], length: lengthOf(family) }, R.A),
+      payload({ base: "network", offset: offset[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: gone[family], from: R.A, not: true }),
       statements.inSet({ name: near[family], from: R.A, not: true }),
     ];

@@ -58,7 +58,10 @@ export interface VipFrame {
 /** Returns the rules that do not depend on services. */
 function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
   const rules = FAMILIES.flatMap((family) => {
-    const to = [...ofFamily(family), payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A)];
+    const to = [
+      ...ofFamily(family),
+      payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+    ];
     const isGone = [...to, statements.inSet({ name: GONE[family].set, from: R.A })];
     return [
       {

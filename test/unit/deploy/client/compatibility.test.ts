@@ -190,7 +190,7 @@ test("a request that removes newer settings or turns them off reaches the first 
 test("stack deploy does not send a backup schedule to a daemon that would ignore it", async () => {
   const input = `
 services: { db: { image: postgres, volumes: ["data:/data"] } }
-volumes: { data: { x-tsswarm: { backup: { schedule: "@daily" } } } }`;
+volumes: { data: { x-tsswarm: { backup: { destination: s3, schedule: "@daily" } } } }`;
   const local = { version: () => Promise.resolve({ version: "0.2.0" }) };
   for (const plan of [[], ["--plan"]]) {
     const words = ["stack", "deploy", "-c", "-", "--resolve-image", "never", ...plan, "shop"];

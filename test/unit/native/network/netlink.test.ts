@@ -17,6 +17,7 @@ import {
   u32be,
 } from "../../../../native/network/netlink-bytes.ts";
 import * as nftables from "../../../../native/network/nftables.ts";
+import * as nftablesSets from "../../../../native/network/nftables-sets.ts";
 import { interfaceName, meta, verdict } from "../../../../native/network/nftables-expressions.ts";
 import { ipBytes, ipText } from "../../../../proto/base/ip.ts";
 import * as rtnetlink from "../../../../native/network/rtnetlink.ts";
@@ -196,12 +197,12 @@ test("an nf_tables batch is framed so that it applies atomically", () => {
 });
 
 test("map elements round-trip", () => {
-  const name = { family: nftables.FAMILY.IPV4, table: "t", map: "m" };
+  const name = { family: nftables.FAMILY.IPV4, table: "t", set: "m" };
   const elements = [1, 2].map((value) => ({ key: Buffer.alloc(8, value), data: Buffer.alloc(8, 16 * value) }));
-  const sent = nftables.addElements(name, elements);
+  const [sent] = nftablesSets.addElements(name, elements);
   const answer = decodeMessages(encodeMessage(sent, 1));
-  assert.deepEqual(nftables.elementsOf(answer), elements);
-  assert.deepEqual(nftables.elementsOf(decodeMessages(encodeMessage(nftables.dumpElements(name), 1))), []);
+  assert.deepEqual(nftablesSets.elementsOf(answer), elements);
+  assert.deepEqual(nftablesSets.elementsOf(decodeMessages(encodeMessage(nftablesSets.dumpElements(name), 1))), []);
 });
 
 test("parses the hook and policy of base chains, and skips other chains", () => {

@@ -36,7 +36,7 @@ test("a mark, a one-directional zone and header bytes are written from a registe
     hex("0800 0200 00000003 0800 0400 00000008"),
   );
   assert.equal(
-    inner(statements.setPayload({ base: statements.BASE.LINK, offset: 2, length: 4 }, 8), "payload"),
+    inner(statements.setPayload({ base: "link", offset: 2, length: 4 }, 8), "payload"),
     hex("0800 0200 00000000 0800 0300 00000002 0800 0400 00000004 0800 0500 00000008 0800 0600 00000000"),
   );
   assert.equal(
