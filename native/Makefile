@@ -5,15 +5,16 @@ CC = gcc
 OUT = build
 CFLAGS ?= -O2
 WARN = -std=c11 -Wall -Wextra -Werror
-SOURCES = $(wildcard shim/*.c)
-OBJECTS = $(SOURCES:shim/%.c=$(OUT)/obj/%.o)
+SOURCES = $(wildcard common/*.c shim/*.c)
+HEADERS = $(wildcard common/*.h shim/*.h)
+OBJECTS = $(SOURCES:%.c=$(OUT)/obj/%.o)
 SHIM = $(OUT)/tsswarm-shim
 INIT = $(OUT)/tsswarm-init
 VOLUME = $(OUT)/tsswarm-volume
 SUPERVISOR = $(OUT)/tsswarm-supervisor
 NETWORK = $(OUT)/tsswarm-network.so
-# Shim code that the volume helper reuses to mount an image, resolve paths in it and confine programs.
-VOLUME_OBJECTS = $(patsubst %,$(OUT)/obj/%.o,capabilities error overlay plan resolve seccomp separate sync userns util)
+# What the shim and the volume helper share to mount an image, resolve paths in it and confine programs.
+COMMON = $(filter $(OUT)/obj/common/%,$(OBJECTS))
 
 all: $(SHIM) $(INIT) $(VOLUME) $(SUPERVISOR) $(NETWORK) testroot
 
@@ -27,9 +28,9 @@ $(INIT): init/init.c Makefile
 	@mkdir -p $(OUT)
 	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ init/init.c
 
-$(VOLUME): $(wildcard volume/*.[ch]) $(VOLUME_OBJECTS) Makefile
+$(VOLUME): $(wildcard volume/*.[ch]) $(COMMON) Makefile
 	$(CC) $(WARN) -static $(CFLAGS) -ffunction-sections -fdata-sections -Wl,--gc-sections,-s -o $@ \
-		$(wildcard volume/*.c) $(VOLUME_OBJECTS)
+		$(wildcard volume/*.c) $(COMMON)
 
 $(SUPERVISOR): $(wildcard supervisor/*.[ch]) Makefile
 	@mkdir -p $(OUT)
@@ -41,18 +42,18 @@ $(NETWORK): $(wildcard network/thread/*.[ch]) Makefile
 	$(CC) $(WARN) $(CFLAGS) -shared -nostdlib -fPIC -fvisibility=hidden -fno-strict-aliasing -Wl,-z,now,-z,nodelete,-s \
 		-o $@ $(wildcard network/thread/*.c)
 
-$(OUT)/obj/%.o: shim/%.c $(wildcard shim/*.h) Makefile
-	@mkdir -p $(OUT)/obj
+$(OUT)/obj/%.o: %.c $(HEADERS) Makefile
+	@mkdir -p $(@D)
 	$(CC) $(WARN) $(CFLAGS) -ffunction-sections -fdata-sections -c -o $@ $<
 
 sanitize: $(OUT)/tsswarm-shim-sanitize
 
-$(OUT)/tsswarm-shim-sanitize: $(SOURCES) $(wildcard shim/*.h)
+$(OUT)/tsswarm-shim-sanitize: $(SOURCES) $(HEADERS)
 	@mkdir -p $(OUT)
 	$(CC) $(WARN) -Wno-format-truncation -g -O1 -fsanitize=address,undefined -fno-omit-frame-pointer -o $@ $(SOURCES)
 
 format:
-	clang-format -i shim/*.c shim/*.h init/*.c volume/*.c volume/*.h supervisor/*.[ch] network/thread/*.[ch] \
+	clang-format -i $(SOURCES) $(HEADERS) init/*.c volume/*.c volume/*.h supervisor/*.[ch] network/thread/*.[ch] \
 		testroot/*.c testroot/*.h
 
 clean:

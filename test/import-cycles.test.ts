@@ -31,3 +31,9 @@ test("source files have no import cycles", () => {
   const cycles = findCycles(new Map(sources.map(({ path, imports }) => [path, imports])));
   assert.ok(cycles.length === 0, `import cycles (move the shared code to its own file):\n${cycles.join("\n")}`);
 });
+
+test("C programs share code only through native/common", () => {
+  const sources = readSources(/^native\/.*\.[ch]$/);
+  const crossing = sources.filter(({ text }) => /#include "\.\.\/(?!common\/)/.test(text)).map(({ path }) => path);
+  assert.deepEqual(crossing, []);
+});

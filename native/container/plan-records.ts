@@ -1,4 +1,4 @@
-// Encodes the records of a shim plan. The opcodes must match native/shim/plan.h, which a test checks.
+// Encodes the records of a shim plan. The opcodes must match native/common/plan.h, which a test checks.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 

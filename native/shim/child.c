@@ -9,16 +9,16 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "../common/kernel.h"
+#include "../common/separate.h"
+#include "../common/sync.h"
+#include "../common/util.h"
 #include "devices.h"
-#include "kernel.h"
 #include "mounts.h"
 #include "process.h"
 #include "program.h"
 #include "root.h"
-#include "separate.h"
-#include "sync.h"
 #include "terminal.h"
-#include "util.h"
 
 #define EXIT_SETUP 125
 

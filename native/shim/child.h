@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "plan.h"
-#include "userns.h"
+#include "../common/plan.h"
+#include "../common/userns.h"
 
 struct child {
     int sync;

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 #define RECEIVE_BYTES (64u << 10)
 

@@ -7,8 +7,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "resolve.h"
-#include "util.h"
+#include "../common/resolve.h"
+#include "../common/util.h"
 
 int device_make(int root, const struct record *record, struct error *err) {
     const char *path = record_text(record, 0), *name;

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "error.h"
-#include "plan.h"
+#include "../common/error.h"
+#include "../common/plan.h"
 
 /* PLAN_DEVICE. Replaces an existing entry. */
 int device_make(int root, const struct record *record, struct error *err);

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 /* Escapes text for a JSON string. Control and non-ASCII characters become "?". */
 static void quote(char *out, size_t size, const char *text) {

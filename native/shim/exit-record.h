@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "error.h"
+#include "../common/error.h"
 
 struct exit_record {
     int code, signal;

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 enum field { PATH, TIMEOUT_MS, BEFORE_PID, AFTER_PID, ARG_COUNT, FIRST_ARG };
 

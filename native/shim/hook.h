@@ -2,8 +2,8 @@
 #ifndef TSSWARM_HOOK_H
 #define TSSWARM_HOOK_H
 
-#include "error.h"
-#include "plan.h"
+#include "../common/error.h"
+#include "../common/plan.h"
 
 /* Waits for the hook. It fails unless the hook exits with 0 in time, and then includes the start of its output. */
 int hook_run(int root, const struct record *record, struct error *err);

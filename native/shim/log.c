@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 #define STAMP_MAX 64
 

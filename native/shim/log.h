@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "error.h"
+#include "../common/error.h"
 #include "log-json.h"
 
 #define LOG_LINE_MAX (16u << 10)

@@ -20,8 +20,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "../common/util.h"
 #include "shim.h"
-#include "util.h"
 #include "view.h"
 
 static int load_plan(struct plan *plan, const char *path, struct error *err) {

@@ -10,12 +10,12 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "../common/kernel.h"
+#include "../common/overlay.h"
+#include "../common/resolve.h"
+#include "../common/separate.h"
+#include "../common/util.h"
 #include "devices.h"
-#include "kernel.h"
-#include "overlay.h"
-#include "resolve.h"
-#include "separate.h"
-#include "util.h"
 
 static int attach(int tree, int target, const char *path, struct error *err) {
     if (move_mount(tree, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0)

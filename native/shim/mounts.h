@@ -4,9 +4,9 @@
 #ifndef TSSWARM_MOUNTS_H
 #define TSSWARM_MOUNTS_H
 
-#include "error.h"
-#include "plan.h"
-#include "userns.h"
+#include "../common/error.h"
+#include "../common/plan.h"
+#include "../common/userns.h"
 
 /* The scope of PLAN_BIND. */
 enum bind_scope {

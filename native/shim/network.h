@@ -2,7 +2,7 @@
 #ifndef TSSWARM_NETWORK_H
 #define TSSWARM_NETWORK_H
 
-#include "error.h"
+#include "../common/error.h"
 
 int network_loopback_up(struct error *err);
 

@@ -10,7 +10,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 /* On v1, the kernel signals an eventfd that is registered through cgroup.event_control. */
 static int watch_v1(struct oom *oom, const struct record *record, struct error *err) {

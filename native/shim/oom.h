@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-#include "error.h"
-#include "plan.h"
+#include "../common/error.h"
+#include "../common/plan.h"
 
 struct oom {
     int fd;           /* the descriptor to poll, or -1 */

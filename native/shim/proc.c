@@ -11,11 +11,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../common/kernel.h"
+#include "../common/separate.h"
+#include "../common/sync.h"
+#include "../common/util.h"
 #include "child.h"
-#include "kernel.h"
-#include "separate.h"
-#include "sync.h"
-#include "util.h"
 
 /* Creates the standard stream pipes, with the shim's ends in `proc` and the process's ends in `child`. */
 static int open_streams(struct proc *proc, struct child *child, bool with_input, struct error *err) {

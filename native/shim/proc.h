@@ -6,9 +6,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "error.h"
-#include "plan.h"
-#include "userns.h"
+#include "../common/error.h"
+#include "../common/plan.h"
+#include "../common/userns.h"
 
 struct client;
 

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "seccomp.h"
-#include "util.h"
+#include "../common/seccomp.h"
+#include "../common/util.h"
 
 void process_init(struct process *process) {
     memset(process, 0, sizeof *process);

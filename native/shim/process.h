@@ -9,11 +9,11 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
-#include "capabilities.h"
-#include "error.h"
-#include "plan.h"
+#include "../common/capabilities.h"
+#include "../common/error.h"
+#include "../common/plan.h"
+#include "../common/userns.h"
 #include "user.h"
-#include "userns.h"
 
 #define PROCESS_RLIMITS_MAX 16
 

@@ -8,16 +8,16 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "../common/kernel.h"
+#include "../common/overlay.h"
+#include "../common/resolve.h"
+#include "../common/separate.h"
+#include "../common/util.h"
 #include "devices.h"
 #include "hook.h"
-#include "kernel.h"
 #include "mounts.h"
 #include "network.h"
-#include "overlay.h"
-#include "resolve.h"
-#include "separate.h"
 #include "sysctl.h"
-#include "util.h"
 
 static int bind_root(const char *path, struct error *err) {
     if (mount(path, path, NULL, MS_BIND | MS_REC, NULL) < 0)

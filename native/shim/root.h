@@ -5,9 +5,9 @@
 #ifndef TSSWARM_ROOT_H
 #define TSSWARM_ROOT_H
 
-#include "error.h"
-#include "plan.h"
-#include "userns.h"
+#include "../common/error.h"
+#include "../common/plan.h"
+#include "../common/userns.h"
 
 /* Builds the root and returns an O_PATH descriptor for it. */
 int root_build(const struct plan *plan, const struct userns *userns, struct error *err);

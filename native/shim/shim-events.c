@@ -10,11 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../common/sync.h"
+#include "../common/util.h"
 #include "exit-record.h"
 #include "shim.h"
-#include "sync.h"
 #include "terminal.h"
-#include "util.h"
 
 #define CHUNK_BYTES (32u << 10)
 /* Limits on draining an exited process's pipes, because another process may still be writing to them. */

@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../common/util.h"
 #include "shim.h"
-#include "util.h"
 
 enum source { SOURCE_SIGNALS, SOURCE_LISTENER, SOURCE_OOM, SOURCE_CLIENT, SOURCE_SYNC, SOURCE_OUTPUT, SOURCE_INPUT };
 

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../common/sync.h"
+#include "../common/util.h"
 #include "shim.h"
-#include "sync.h"
 #include "terminal.h"
-#include "util.h"
 
 static void on_state(struct shim *shim, struct client *client) {
     const struct proc *proc = &shim->container;

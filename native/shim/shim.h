@@ -5,10 +5,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "../common/plan.h"
 #include "client.h"
 #include "log.h"
 #include "oom.h"
-#include "plan.h"
 #include "proc.h"
 
 #define SHIM_CLIENTS_MAX 320

@@ -9,8 +9,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "kernel.h"
-#include "util.h"
+#include "../common/kernel.h"
+#include "../common/util.h"
 
 static int write_sysctl(int root, const struct record *record, struct error *err) {
     const char *name = record_text(record, 0), *value = record_text(record, 1);

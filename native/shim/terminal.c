@@ -8,8 +8,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "kernel.h"
-#include "util.h"
+#include "../common/kernel.h"
+#include "../common/util.h"
 
 /* The container controls this path, so verify that it is on devpts. */
 static int open_multiplexer(int root, struct error *err) {

@@ -2,7 +2,7 @@
 #ifndef TSSWARM_TERMINAL_H
 #define TSSWARM_TERMINAL_H
 
-#include "error.h"
+#include "../common/error.h"
 
 /* Opens a master and slave from /dev/pts in `root`, which is an O_PATH descriptor or -1 for the current root. */
 int terminal_open(int root, int *master, int *slave, struct error *err);

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "util.h"
+#include "../common/util.h"
 
 #define FILE_BYTES_MAX (8u << 20)
 #define ID_MAX 2147483647L

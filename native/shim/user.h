@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#include "error.h"
+#include "../common/error.h"
 
 #define USER_GROUPS_MAX 256
 

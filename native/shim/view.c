@@ -9,9 +9,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "../common/separate.h"
+#include "../common/util.h"
 #include "root.h"
-#include "separate.h"
-#include "util.h"
 
 static int enter_bare_root(struct error *err) {
     /* This descriptor stays open for the life of the process. */

@@ -5,8 +5,8 @@
 #ifndef TSSWARM_VIEW_H
 #define TSSWARM_VIEW_H
 
-#include "error.h"
-#include "plan.h"
+#include "../common/error.h"
+#include "../common/plan.h"
 
 /* Exposes the mount namespace at `path`, without /proc and /sys. */
 int view_running(const char *path, struct error *err);

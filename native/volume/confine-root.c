@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../shim/kernel.h"
-#include "../shim/util.h"
+#include "../common/kernel.h"
+#include "../common/util.h"
 
 #define ENTRIES_MAX 64
 #define INERT (MS_NOSUID | MS_NODEV | MS_NOEXEC)

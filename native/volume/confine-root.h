@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "../shim/error.h"
+#include "../common/error.h"
 
 /*
  * Replaces the root of the caller's own mount namespace with a read-only one that has only /proc, /tmp and `count`

@@ -17,9 +17,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../shim/capabilities.h"
-#include "../shim/seccomp.h"
-#include "../shim/util.h"
+#include "../common/capabilities.h"
+#include "../common/seccomp.h"
+#include "../common/util.h"
 #include "confine-root.h"
 
 #define NOT_STARTED 125

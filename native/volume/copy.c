@@ -13,8 +13,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "../shim/kernel.h"
-#include "../shim/util.h"
+#include "../common/kernel.h"
+#include "../common/util.h"
 
 /* The depth limit for copying, which keeps four descriptors open per level. */
 #define DEPTH_MAX 500

@@ -5,7 +5,7 @@
 #ifndef TSSWARM_COPY_H
 #define TSSWARM_COPY_H
 
-#include "../shim/error.h"
+#include "../common/error.h"
 
 /* Copies the contents of `from` into `to`, followed by the directory's own owner, mode, times and xattrs. */
 int copy_tree(int from, int to, struct error *err);

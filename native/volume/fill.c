@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../shim/overlay.h"
-#include "../shim/resolve.h"
-#include "../shim/separate.h"
-#include "../shim/util.h"
+#include "../common/overlay.h"
+#include "../common/resolve.h"
+#include "../common/separate.h"
+#include "../common/util.h"
 #include "copy.h"
 #include "lease.h"
 #include "staging.h"

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "../shim/error.h"
+#include "../common/error.h"
 
 struct fill {
     const char *scratch; /* an existing directory for the overlay, containing root, upper and work */

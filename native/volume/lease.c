@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../shim/util.h"
+#include "../common/util.h"
 #include "staging.h"
 
 #define RENEW_MS 1000

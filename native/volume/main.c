@@ -31,8 +31,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../shim/kernel.h"
-#include "../shim/util.h"
+#include "../common/kernel.h"
+#include "../common/util.h"
 #include "confine.h"
 #include "fill.h"
 #include "manifest.h"

@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../shim/util.h"
+#include "../common/util.h"
 #include "copy.h"
 
 /* Leaves room for the prefix that rsync adds to a path, and for the suffix of its temporary files. */

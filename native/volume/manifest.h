@@ -8,7 +8,7 @@
 #ifndef TSSWARM_MANIFEST_H
 #define TSSWARM_MANIFEST_H
 
-#include "../shim/error.h"
+#include "../common/error.h"
 
 /* measure DIR */
 int manifest_measure(char **args, struct error *err);

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../shim/util.h"
+#include "../common/util.h"
 #include "copy.h"
 #include "lease.h"
 

@@ -7,7 +7,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "../shim/util.h"
+#include "../common/util.h"
 
 /* A failure means that the container has exited. */
 static void thaw_all(char **pairs) {

@@ -59,7 +59,7 @@ export function fuzzShim(name: string, { seconds, seed }: Budget): Outcome {
 }
 
 function build(): void {
-  const sources = globSync("native/shim/*.c", { cwd: ROOT, exclude: ["native/shim/main.c"] });
+  const sources = globSync("native/{common,shim}/*.c", { cwd: ROOT, exclude: ["native/shim/main.c"] });
   const flags = ["-std=c11", "-g", "-O1", "-fsanitize=fuzzer,address,undefined", "-fno-sanitize-recover=all"];
   const replaced = REPLACED.map((name) => `-Wl,--wrap=${name}`);
   execFileSync("clang", [...flags, ...replaced, "-o", PROGRAM, "test/fuzz/shim-targets.c", ...sources], { cwd: ROOT });

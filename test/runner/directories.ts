@@ -84,6 +84,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/volumes": [...MANAGER, ...DATA],
   native: [...KERNEL, ...LABS, "fuzz"],
   "native/cgroup": [...KERNEL, "security", "volumes"],
+  "native/common": [...KERNEL, ...LABS, "fuzz"],
   "native/confine": [...KERNEL, ...DATA],
   "native/container": [...KERNEL, ...LABS],
   "native/files": [...AGENT, ...IMAGES, "volumes"],

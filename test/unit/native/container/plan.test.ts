@@ -33,7 +33,7 @@ function readPlan(plan: Buffer): PlanRecord[] {
 }
 
 function enumIn(header: string, prefix: string): Record<string, number> {
-  const text = readFileSync(new URL(`../../../../native/shim/${header}`, import.meta.url), "utf8");
+  const text = readFileSync(new URL(`../../../../native/${header}`, import.meta.url), "utf8");
   const entries = [...text.matchAll(new RegExp(`^ +${prefix}([A-Z_0-9]+) = (\\d+),`, "gm"))];
   return Object.fromEntries(entries.map(([, name = "", number]) => [name, Number(number)]));
 }
@@ -72,8 +72,8 @@ function fieldsOf(records: readonly PlanRecord[], op: string): (readonly string[
 }
 
 test("plan record and frame numbers match the shim's headers", () => {
-  assert.deepEqual(enumIn("plan.h", "PLAN_"), { ...PLAN_OP });
-  assert.deepEqual(enumIn("frames.h", "FRAME_"), { ...FRAME });
+  assert.deepEqual(enumIn("common/plan.h", "PLAN_"), { ...PLAN_OP });
+  assert.deepEqual(enumIn("shim/frames.h", "FRAME_"), { ...FRAME });
 });
 
 test("records round-trip, whatever their fields contain", () => {

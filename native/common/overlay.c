@@ -18,7 +18,7 @@
  * mount(2) silently truncates options at one page, and paths may contain commas and colons. Each directory is therefore
  * passed as a descriptor number relative to /proc/self/fd, so 500 layers take only 2,000 bytes.
  */
-static int open_directory(const char *path, struct error *err) {
+static int open_layer(const char *path, struct error *err) {
     int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     return fd < 0 ? error_make(err, errno, "layer directory %s", path) : fd;
 }
@@ -61,7 +61,7 @@ static int map_writable(int dirs[2], const struct record *record, const struct u
 
 static bool is_mapped(const struct userns *userns) { return userns != NULL && userns->fd >= 0; }
 
-static int mount_on(const char *target, const char *options, struct error *err) {
+static int mount_layers(const char *target, const char *options, struct error *err) {
     if (chdir("/proc/self/fd") < 0 || mount("overlay", target, "overlay", 0, options) < 0)
         return error_make(err, errno, "mounting the overlay of the image's layers");
     int root = open(target, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -78,7 +78,7 @@ int overlay_mount(const struct record *record, bool durable, const struct userns
             error_make(err, 0, "the image has more than %d layers", LAYERS_MAX);
             goto out;
         }
-        dirs[count] = open_directory(path, err);
+        dirs[count] = open_layer(path, err);
         if (dirs[count] < 0)
             goto out;
         count++;
@@ -99,7 +99,7 @@ int overlay_mount(const struct record *record, bool durable, const struct userns
                               durable ? "" : "volatile,", dirs[0], dirs[1]);
     for (size_t i = 2; i < count; i++)
         length += (size_t)snprintf(options + length, sizeof options - length, i == 2 ? "%d" : ":%d", dirs[i]);
-    result = mount_on(record_text(record, 0), options, err);
+    result = mount_layers(record_text(record, 0), options, err);
 out:
     for (size_t i = 0; i < count; i++)
         close(dirs[i]);
@@ -121,14 +121,14 @@ int overlay_mount_read_only(const char *target, const struct record *record, uns
             error_make(err, 0, "the image has more than %d layers", LAYERS_MAX);
             goto out;
         }
-        if ((dirs[count] = open_directory(path == NULL ? target : path, err)) < 0)
+        if ((dirs[count] = open_layer(path == NULL ? target : path, err)) < 0)
             goto out;
     }
     if (is_mapped(userns) && map_layers(dirs, count, target, userns, err) < 0)
         goto out;
     for (size_t i = 0; i < count; i++)
         length += (size_t)snprintf(options + length, sizeof options - length, i == 0 ? ",lowerdir=%d" : ":%d", dirs[i]);
-    result = mount_on(target, options, err);
+    result = mount_layers(target, options, err);
 out:
     for (size_t i = 0; i < count; i++)
         close(dirs[i]);
