@@ -306,6 +306,24 @@ const TASK_LOG_DEFAULT: Feature = {
   otherwise: "leave out",
 };
 
+/** An older manager may drop them, because older-reasons.ts derives the same from the text beside them. */
+const REASONS: Feature = {
+  level: 4,
+  what: "the reason of a status",
+  fields: [
+    "Task.status.why?",
+    "Node.status.why?",
+    "Service.updateStatus.why?",
+    "Service.updateStatus.whyStopped?",
+    "Deployment.why?",
+    "DeploymentStep.why?",
+    "VolumeJob.status.why?",
+    "VolumeMove.why?",
+    "Webhook.why?",
+  ],
+  otherwise: "store",
+};
+
 const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).map(([what, uses]) => ({
   level: 3,
   what,
@@ -358,6 +376,7 @@ export const FEATURES: readonly Feature[] = [
   USER_NAMESPACE_SUPPORT,
   ...ROUTE_FEATURES,
   ...AUTOLOCK_FEATURES,
+  REASONS,
 ];
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);

@@ -9,7 +9,7 @@ import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from 
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Mask, maskOf, omitted } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
-import { progressText } from "./text.ts";
+import { progressText, reasonMask } from "./text.ts";
 
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
@@ -75,7 +75,9 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     imageTags: () => [],
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
-    status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {}),
+    status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {
+      why: reasonMask,
+    }),
     managerStatus: maskOf<Objects.ManagerStatus>()(["addr", "leader", "reachability"], {}),
   },
 );
@@ -127,7 +129,7 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
     ...(["id", "stack", "number", "requestId", "author", "isRemoval", "state", "timeoutMs", "deadlineAtMs"] as const),
     ...(["noRollback", "failedTaskId"] as const),
   ],
-  { meta, reason: progressText },
+  { meta, reason: progressText, why: reasonMask },
 );
 
 export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
@@ -138,6 +140,7 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
   {
     meta,
     message: progressText,
+    why: reasonMask,
     network: networkSpec,
     file: fileSpec,
     service: serviceSpec,

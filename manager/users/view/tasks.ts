@@ -1,14 +1,14 @@
 // What viewers see of services and tasks.
 
 import type { VirtualAddress } from "../../../proto/gen/networks.ts";
+import { isPulling } from "../../../proto/model/task/status.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
-import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { closedPorts, routeTargets } from "./routes.ts";
 import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
-import { progressText, taskError, withoutCause } from "./text.ts";
+import { progressText, taskError, withoutCause, reasonMask } from "./text.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
   ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs"],
@@ -24,6 +24,8 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
       {
         message: progressText,
         reason: progressText,
+        why: reasonMask,
+        whyStopped: reasonMask,
         trafficCanary: maskOf<Objects.TrafficCanary>()(["share", "durationMs", "tasks", "verdict"], {}),
       },
     ),
@@ -46,6 +48,7 @@ export const revision: Mask<Objects.Revision> = maskOf<Objects.Revision>()(
 const status = maskOf<Objects.TaskStatus>()(["state", "atMs"], {
   message: (message, whole) => (isPulling(whole) ? message : withoutCause(message)),
   error: taskError,
+  why: reasonMask,
   closedPorts,
   container: maskOf<Objects.ContainerStatus>()(
     ["containerId", "pid", "exitCode", "signal", "oomKilled", "addresses", "health"],

@@ -5,11 +5,16 @@ import type { TaskStatus } from "../../../proto/gen/objects.ts";
 import { BECAUSE_CANARY, CANARY_IN_PROGRESS } from "../../../proto/model/routes/canary-text.ts";
 import { CANCELLED_BY, IS_REMOVING } from "../../../proto/model/service/stack.ts";
 import { AFTER_CANARY, EXCEPT_FOR, ON_PROBATION } from "../../../proto/model/service/update-plan.ts";
-import { LOST_CONTAINER } from "../../../proto/model/task/lost-container.ts";
-import { failedToPull, isPulling } from "../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { isPulling, failedToPull, LOST_CONTAINER } from "../../../proto/model/task/status.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { CLOSED_PORTS_TEXT } from "../../../proto/model/routes/closed-ports.ts";
+import type { Reason } from "../../../proto/base/reason.ts";
+
+/** Fields that are not listed here may quote what the text hides. */
+export function reasonMask({ code, fields }: Reason): Reason {
+  return { code, fields: Object.fromEntries(Object.entries(fields).filter(([name]) => name === "shown")) };
+}
 
 const UNHEALTHY = "task: unhealthy container";
 

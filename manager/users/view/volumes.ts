@@ -23,7 +23,7 @@ import { forDeployer } from "../../volumes/backups/runs.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { backupSchedule } from "./specs.ts";
-import { progressText } from "./text.ts";
+import { progressText, reasonMask } from "./text.ts";
 
 export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
   [
@@ -31,7 +31,7 @@ export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
     ...(["phase", "phaseAtMs", "drain", "triedNodeIds", "startedAtMs", "stoppedAtMs", "committed"] as const),
     ...(["epochs", "jobIds", "rounds", "retries"] as const),
   ],
-  { meta, error: progressText, waiting: progressText },
+  { meta, error: progressText, waiting: progressText, why: reasonMask },
 );
 
 export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
@@ -47,6 +47,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
       ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],
       {
         error: progressText,
+        why: reasonMask,
         warnings: () => [],
       },
     ),
