@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { untilServed } from "../../../../../deploy/cli/route/wait.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { RouteConfig_Tls, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
@@ -16,6 +15,8 @@ import {
   CertificateStatus_State as State,
 } from "../../../../../proto/gen/routes.ts";
 import { parseRoute } from "../../../../../proto/model/routes/text.ts";
+import { showProgress } from "../../../../../deploy/cli/service/progress.ts";
+import { untilServed } from "../../../../../deploy/client/operations/route/wait.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 
 interface Scene {
@@ -66,9 +67,9 @@ async function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]):
   const context = {
     ...{ stdout: output, stderr: output, signal: new AbortController().signal },
     control: () => Promise.resolve(control),
-    now: () => (nowMs += stepMs),
-  };
-  await untilServed(context as unknown as Context, { serviceIds: ["s1"], quiet: false });
+    clock: { monotonicMs: () => nowMs, sleep: () => Promise.resolve((nowMs += stepMs)) },
+  } as unknown as Context;
+  await showProgress(context, {}, (on) => untilServed(context, { serviceIds: ["s1"] }, on));
   return String(output.read());
 }
 

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSpec } from "../../../../../deploy/cli/service/create.ts";
-import { withReplicas } from "../../../../../deploy/cli/service/flags/mode.ts";
 import { updatedSpec } from "../../../../../deploy/cli/service/update.ts";
 import { modeJson } from "../../../../../deploy/docker/json/mode.ts";
 import { CronSchedule_Concurrency } from "../../../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
+import { withReplicas } from "../../../../../proto/model/service/mode.ts";
 
 type Mode = NormalizedServiceSpec["mode"];
 

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { createService } from "../../../../../deploy/cli/service/create.ts";
+import { runCreate } from "../../../../../deploy/cli/service/create.ts";
 import type { FlagValues } from "../../../../../deploy/cli/service/flags/types.ts";
-import { updateService } from "../../../../../deploy/cli/service/update.ts";
+import { runUpdate } from "../../../../../deploy/cli/service/update.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ResolveImageResponse } from "../../../../../proto/gen/local.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
@@ -62,7 +62,7 @@ function pinnedBy({ spec }: Said): readonly unknown[] {
 
 test("a new service is pinned to the current digest, and is created even if the lookup fails", async () => {
   const create = (given: FlagValues) => (context: Context) =>
-    createService(context, { image: "web:2", args: [], given: { ...given, detach: true } });
+    runCreate(context, { image: "web:2", args: [], given: { ...given, detach: true } });
   assert.deepEqual(pinnedBy(await said(create({}), found)), ["web:2", NEW, [AMD], []]);
   const unknown = await said(create({}), () => ({ digest: "", platforms: [AMD], warning: "no registry answers" }));
   assert.deepEqual(pinnedBy(unknown), ["web:2", "", [], []]);
@@ -77,7 +77,7 @@ test("a new service is pinned to the current digest, and is created even if the 
 });
 
 test("updating the image resolves it again, and other updates keep the digest and platforms", async () => {
-  const update = (given: FlagValues) => (context: Context) => updateService(context, "web", { ...given, detach: true });
+  const update = (given: FlagValues) => (context: Context) => runUpdate(context, "web", { ...given, detach: true });
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1" }), found)), ["web:1", NEW, [AMD], [ARM]]);
   assert.deepEqual(pinnedBy(await said(update({ image: "web:1", resolveImage: false }), found)), [
     ...["web:1", "", []],
@@ -91,6 +91,6 @@ test("an update that the daemon refuses is not sent without a digest", async () 
   const refusing = (): never => {
     throw new SwarmError("FailedPrecondition", "this node's copy may be older");
   };
-  const update = (context: Context): Promise<void> => updateService(context, "web", { image: "web:2", detach: true });
+  const update = (context: Context): Promise<void> => runUpdate(context, "web", { image: "web:2", detach: true });
   await assert.rejects(said(update, refusing), /may be older/);
 });

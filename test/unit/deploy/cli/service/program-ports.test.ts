@@ -3,23 +3,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { checkPortConflicts } from "../../../../../deploy/client/operations/service/port-conflicts.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
+import { portConflictWarnings } from "../../../../../deploy/client/operations/service/port-conflicts.ts";
 
 /** Returns the warnings for service s1, given this node list. */
 async function said(answer: () => Promise<ListNodesResponse>): Promise<string> {
-  let text = "";
   const listNodes = async function* (): AsyncGenerator<ListNodesResponse> {
     yield await answer();
   };
   const context = {
     control: () => Promise.resolve({ listNodes }),
     signal: new AbortController().signal,
-    stderr: { write: (more: string) => void (text += more) },
   };
-  await checkPortConflicts(context as unknown as Context, new Set(["s1"]));
-  return text;
+  return (await portConflictWarnings(context as unknown as Context, new Set(["s1"]))).join("\n");
 }
 
 test("reports ports that a host process uses, for the requested services", async () => {
@@ -29,7 +26,7 @@ test("reports ports that a host process uses, for the requested services", async
     { ...port, serviceId: "s2", serviceName: "other" },
   ];
   const text = await said(() => Promise.resolve({ ...ListNodesResponse.create(), programPorts }));
-  assert.match(text, /^WARNING: port 22\/tcp is already in use on w1, so service web is not published there\n$/);
+  assert.match(text, /^WARNING: port 22\/tcp is already in use on w1, so service web is not published there$/);
 });
 
 test("a running service is not a failure if the leader is lost before its ports are checked", async () => {
