@@ -322,14 +322,9 @@ export class Agent {
 
   /** Resolves after `ms`, when there is a new address to dial, or when the signal aborts. */
   async #pause(ms: number, signal: AbortSignal): Promise<void> {
-    const cancel = this.#options.clock.after(ms, () => this.#wake.raise());
-    try {
-      await this.#wake.wait(signal);
-    } catch (error) {
+    await this.#wake.waitAtMost(this.#options.clock, ms, signal).catch((error: unknown) => {
       if (!signal.aborted) throw error;
-    } finally {
-      cancel();
-    }
+    });
   }
 
   /** Runs sessions over one connection until one fails or the manager redirects to the leader. */

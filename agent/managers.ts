@@ -1,10 +1,11 @@
 // The manager addresses that this node can dial. The list is stored on disk, so that the agent finds the cluster after
 // a restart.
 
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { writeAtomic } from "../proto/base/durable.ts";
 import { errorText } from "../proto/base/errors.ts";
+import { readJsonFile } from "../proto/base/json-file.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 
@@ -87,16 +88,11 @@ export class ManagerAddresses {
   }
 
   async #read(): Promise<string[]> {
-    try {
-      const content: unknown = JSON.parse(await readFile(this.#path, "utf8"));
-      const list: unknown =
-        typeof content === "object" && content !== null && "managers" in content ? content.managers : [];
-      return Array.isArray(list) ? list.filter((item) => typeof item === "string") : [];
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
-        this.#logger.warn("failed to read the manager list", { error: errorText(error) });
-      }
-      return [];
-    }
+    const list = await readJsonFile(this.#path, {
+      bestEffort: true,
+      decode: ({ managers }) => managers,
+      onDamaged: (error) => this.#logger.warn("failed to read the manager list", { error: errorText(error) }),
+    });
+    return Array.isArray(list) ? list.filter((item) => typeof item === "string") : [];
   }
 }

@@ -10,6 +10,7 @@ import { SwarmError, errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
+import { retry } from "../proto/base/retry.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import type { ClosedPorts } from "../proto/gen/route-specs.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
@@ -257,30 +258,19 @@ export class TaskManager {
   }
 
   /** Waits for a change, or for `ms` if it is set. */
-  async #pause(ms: number | undefined, signal: AbortSignal): Promise<void> {
-    const cancel = ms === undefined ? undefined : this.#options.clock.after(ms, () => this.#changed.raise());
-    try {
-      await this.#changed.wait(signal);
-    } finally {
-      cancel?.();
-    }
+  #pause(ms: number | undefined, signal: AbortSignal): Promise<void> {
+    return this.#changed.waitAtMost(this.#options.clock, ms, signal);
   }
 
   async #cleanUp(signal: AbortSignal): Promise<void> {
-    assert(this.#controller !== undefined, "a task has a controller before it is removed");
-    for (;;) {
-      try {
-        if (!isTerminal(this.#task.status.state)) await this.#controller.shutdown(signal);
-        await this.#controller.remove(signal);
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        this.#options.logger.warn("failed to clean up a task; retrying", {
-          task: this.#task.id,
-          error: errorText(error),
-        });
-        await this.#options.clock.sleep(this.#backoff.nextMs(), signal);
-      }
-    }
+    const { clock, logger } = this.#options;
+    const controller = this.#controller;
+    assert(controller !== undefined, "a task has a controller before it is removed");
+    const onRetry = (error: unknown): void =>
+      logger.warn("failed to clean up a task; retrying", { task: this.#task.id, error: errorText(error) });
+    await retry({ clock, signal, delay: this.#backoff, onRetry }, async () => {
+      if (!isTerminal(this.#task.status.state)) await controller.shutdown(signal);
+      await controller.remove(signal);
+    });
   }
 }

@@ -263,7 +263,7 @@ export class Manager implements GroupManager {
     await group.join();
   }
 
-  purgeOldRoots(renewNodeKey: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never> {
+  purgeOldRoots(renewNodeKey: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     const parts = { store: this.#store, storage: this.#storage, requestSnapshot: () => this.#log.requestSnapshot() };
     return purgeOldRoots({ ...this.#options, ...storageOptions(this.#options), ...parts, renewNodeKey }, signal);
   }

@@ -162,7 +162,7 @@ export interface GroupManager extends EventSource {
    */
   followUnlockKey(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void>;
   /** Removes the old key from the disk after each root CA rotation, until the signal aborts. `renew` is as above. */
-  purgeOldRoots(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<never>;
+  purgeOldRoots(renew: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void>;
   /**
    * Prepares to leave the cluster: transfers leadership, removes this member from the Raft group and demotes the node.
    * Throws FailedPrecondition if this is the last manager or the rest would lose quorum, and Unavailable without a

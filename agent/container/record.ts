@@ -2,10 +2,11 @@
 // image it uses. Process state is not stored here: it comes from the shim socket and exit.json.
 
 import { existsSync } from "node:fs";
-import { readFile, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { IdMap } from "../../native/index.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
+import { readJsonFile } from "../../proto/base/json-file.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 
 const FILE = "task.json";
@@ -40,17 +41,6 @@ export function removeRecord(dir: string): Promise<void> {
 }
 
 /** Returns "damaged" for a file that a power failure left without content. Rejects on a disk error. */
-export async function readRecord(dir: string): Promise<ContainerRecord | "damaged" | undefined> {
-  let text: string;
-  try {
-    text = await readFile(join(dir, FILE), "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
-  try {
-    return JSON.parse(text) as ContainerRecord;
-  } catch {
-    return "damaged";
-  }
+export function readRecord(dir: string): Promise<ContainerRecord | "damaged" | undefined> {
+  return readJsonFile<ContainerRecord | "damaged">(join(dir, FILE), { ifDamaged: "damaged" });
 }

@@ -5,8 +5,10 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { readJsonFile } from "../../proto/base/json-file.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { issuerDigest } from "../../proto/rpc/roots.ts";
 import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../../proto/rpc/tls.ts";
@@ -53,7 +55,7 @@ export const PLAIN_KEYS: KeyWrapper = { wrap: (keyPem) => Promise.resolve(keyPem
 export async function readPublicIdentity(dir: string): Promise<Omit<StoredIdentity, "tls"> | undefined> {
   const [certPem, caPem] = await Promise.all([readText(join(dir, CERT)), readText(join(dir, CA))]);
   if (certPem === undefined || caPem === undefined) return undefined;
-  return { info: parseIdentity({ certPem, caPem }), managers: readManagers(await readText(join(dir, METADATA))) };
+  return { info: parseIdentity({ certPem, caPem }), managers: await readManagers(dir) };
 }
 
 /** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
@@ -65,7 +67,7 @@ export async function readIdentity(dir: string, wrapper: KeyWrapper = PLAIN_KEYS
     if (caPem === undefined) throw new Error(`${CA} is missing`);
     const keyPem = await matchingKey(dir, certPem, wrapper);
     const info = parseIdentity({ certPem, caPem });
-    return { tls: { certPem, keyPem, caPem }, info, managers: readManagers(await readText(join(dir, METADATA))) };
+    return { tls: { certPem, keyPem, caPem }, info, managers: await readManagers(dir) };
   } catch (error) {
     throw new SwarmError(
       "FailedPrecondition",
@@ -153,15 +155,8 @@ async function promoteKey(dir: string): Promise<void> {
  * Returns an empty list if the file is corrupt. It is needed only for the first connection, and the agent stores its
  * own list.
  */
-function readManagers(text: string | undefined): readonly string[] {
-  let info: unknown;
-  try {
-    info = JSON.parse(text ?? "{}");
-  } catch (error) {
-    if (error instanceof SyntaxError) return [];
-    throw error;
-  }
-  const list: unknown = typeof info === "object" && info !== null && "managers" in info ? info.managers : [];
+async function readManagers(dir: string): Promise<readonly string[]> {
+  const list = await readJsonFile(join(dir, METADATA), { decode: ({ managers }) => managers });
   return Array.isArray(list) ? list.filter((item) => typeof item === "string").slice(0, MANAGERS_MAX) : [];
 }
 
@@ -170,11 +165,6 @@ function splitOnce(line: string): readonly [string, string] {
   return [line.slice(0, at), line.slice(at + 1)];
 }
 
-export async function readText(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+export function readText(path: string): Promise<string | undefined> {
+  return readFile(path, "utf8").catch(unlessMissing);
 }

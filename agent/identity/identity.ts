@@ -8,6 +8,7 @@ import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { NodeTrust } from "../../proto/gen/ca-rotation.ts";
 import { rootDigests, splitCertificates } from "../../proto/rpc/roots.ts";
 import type { NodeRoleName, TlsIdentity } from "../../proto/rpc/tls.ts";
@@ -194,28 +195,20 @@ export class NodeIdentity {
    */
   async run(issuer: Issuer, signal: AbortSignal, local?: () => LocalCa | undefined): Promise<never> {
     const { clock, random, logger } = this.#options;
-    const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    const until = (): string => new Date(this.info.expiresAtMs).toISOString();
+    const retryIf = (error: unknown): boolean =>
+      isSwarmError(error) || (error as NodeJS.ErrnoException).code !== undefined;
+    const onRetry = (error: unknown): void => {
+      const level = clock.now() > this.info.expiresAtMs ? "error" : "warn";
+      logger[level]("failed to renew the node certificate", { until: until(), error: errorText(error) });
+    };
     for (;;) {
       await this.#untilDue(renewalAt(this.info, random), signal);
       const { role } = this.info;
-      for (let done = false; !done;) {
-        try {
-          await this.#renewDue(issuer, local?.(), signal);
-          backoff.reset();
-          done = true;
-          logger.info("node certificate renewed", { until: new Date(this.info.expiresAtMs).toISOString() });
-          if (this.info.role !== role) logger.info("node role changed", { role: this.info.role });
-        } catch (error) {
-          signal.throwIfAborted();
-          if (!isSwarmError(error) && (error as NodeJS.ErrnoException).code === undefined) throw error;
-          const level = clock.now() > this.info.expiresAtMs ? "error" : "warn";
-          logger[level]("failed to renew the node certificate", {
-            until: new Date(this.info.expiresAtMs).toISOString(),
-            error: errorText(error),
-          });
-          await clock.sleep(backoff.nextMs(), signal);
-        }
-      }
+      await retry({ clock, signal, delay, retryIf, onRetry }, () => this.#renewDue(issuer, local?.(), signal));
+      logger.info("node certificate renewed", { until: until() });
+      if (this.info.role !== role) logger.info("node role changed", { role: this.info.role });
     }
   }
 
@@ -227,12 +220,7 @@ export class NodeIdentity {
       const leftMs = atMs - clock.now();
       if (leftMs <= 0 || (this.#expected !== undefined && this.#expected !== this.info.role)) return;
       if (this.#expectedIssuer !== undefined && this.#expectedIssuer !== this.info.issuerDigest) return;
-      const cancel = clock.after(Math.min(leftMs, SLEEP_MS_MAX), () => this.#wake.raise());
-      try {
-        await this.#wake.wait(signal);
-      } finally {
-        cancel();
-      }
+      await this.#wake.waitAtMost(clock, Math.min(leftMs, SLEEP_MS_MAX), signal);
     }
   }
 }

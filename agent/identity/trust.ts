@@ -2,10 +2,10 @@
 // with the identity after every change to either, so a lost report or a new leader needs no special care.
 
 import { X509Certificate } from "node:crypto";
-import { AssertionError } from "../../proto/base/assert.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { NodeCertificate, NodeTrust } from "../../proto/gen/ca-rotation.ts";
 import type { ReportNodeCertificateRequest } from "../../proto/gen/ca.ts";
 import { keyHashOf, rootDigests } from "../../proto/rpc/roots.ts";
@@ -43,20 +43,14 @@ export class TrustFollower {
   /** Rejects with the signal's reason. */
   async run(signal: AbortSignal): Promise<never> {
     const { clock, identity, logger, random } = this.#options;
-    const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+    const onRetry = (error: unknown): void =>
+      logger.warn("failed to update the node's root CAs or report its certificate", { error: errorText(error) });
     const unsubscribe = identity.onChange(() => this.#changed.raise());
     try {
       for (;;) {
-        try {
-          await this.#reconcile(signal);
-          backoff.reset();
-          await this.#changed.wait(signal);
-        } catch (error) {
-          signal.throwIfAborted();
-          if (error instanceof AssertionError) throw error;
-          logger.warn("failed to update the node's root CAs or report its certificate", { error: errorText(error) });
-          await clock.sleep(backoff.nextMs(), signal);
-        }
+        await retry({ clock, signal, delay, onRetry }, () => this.#reconcile(signal));
+        await this.#changed.wait(signal);
       }
     } finally {
       unsubscribe();

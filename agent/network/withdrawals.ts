@@ -79,8 +79,7 @@ export class Withdrawals {
         const leftMs = (failed?.atMs ?? this.#lostAtMs) + LEADER_MS_MAX - clock.monotonicMs();
         if (leftMs <= 0)
           throw new SwarmError("Unavailable", "no leader confirmed the withdrawal", { cause: failed?.error });
-        const cancel = clock.after(Math.ceil(leftMs), () => notice.raise());
-        await notice.wait(signal).finally(cancel);
+        await notice.waitAtMost(clock, Math.ceil(leftMs), signal);
       }
     } finally {
       this.#waiting.delete(notice);

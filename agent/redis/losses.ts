@@ -1,6 +1,7 @@
 // Tracks the periods in which this node lost records. They are written to Redis once it accepts writes again, so that
 // readers can report them.
 
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisRange, Loss } from "../../proto/model/redis/sink.ts";
@@ -25,7 +26,7 @@ export interface LossPeriod extends Loss {
 export class Losses {
   readonly #options: { readonly clock: Clock; readonly random: Random };
   /** The latest period of each series. */
-  readonly #spells = new Map<string, LossPeriod>();
+  readonly #spells = new BoundedMap<string, LossPeriod>(SERIES_MAX);
 
   constructor(options: { readonly clock: Clock; readonly random: Random }, spells: readonly LossPeriod[] = []) {
     this.#options = options;
@@ -48,7 +49,6 @@ export class Losses {
       untilMs: Math.max(spell.untilMs, loss.untilMs),
       isSent: false,
     });
-    if (this.#spells.size > SERIES_MAX) this.#spells.delete(this.#spells.keys().next().value ?? "");
   }
 
   async send(connection: RedisConnection, signal: AbortSignal): Promise<void> {

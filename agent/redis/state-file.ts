@@ -1,9 +1,10 @@
 // Redis state that survives a daemon restart: whether the cluster has a Redis, and the losses not yet reported. The
 // address and password are not stored, and come only from a manager.
 
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { writeAtomicBlocking } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import { readJsonFileBlocking } from "../../proto/base/json-file.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { LossPeriod } from "./losses.ts";
 
@@ -16,18 +17,16 @@ export interface StateFile {
 
 /** Returns undefined if the cluster has no Redis. */
 export function loadState({ logger, path }: StateFile): readonly LossPeriod[] | undefined {
-  if (!existsSync(path)) return undefined;
-  try {
-    const { losses, version } = JSON.parse(readFileSync(path, "utf8")) as { version: number; losses: LossPeriod[] };
-    if (version > VERSION) throw new Error("written by a newer version of tsswarm");
-    return losses.filter(({ day }) => Number.isInteger(day));
-  } catch (error) {
-    logger.warn("failed to read the Redis state file; earlier record losses are unknown", {
-      path,
-      error: errorText(error),
-    });
-    return [];
-  }
+  const message = "failed to read the Redis state file; earlier record losses are unknown";
+  return readJsonFileBlocking(path, {
+    bestEffort: true,
+    decode: ({ losses, version }: { version: number; losses: LossPeriod[] }) => {
+      if (version > VERSION) throw new Error("written by a newer version of tsswarm");
+      return losses.filter(({ day }) => Number.isInteger(day));
+    },
+    onDamaged: (error) => logger.warn(message, { path, error: errorText(error) }),
+    ifDamaged: [],
+  });
 }
 
 export function saveState({ logger, path }: StateFile, losses: readonly LossPeriod[] | undefined): void {

@@ -3,6 +3,7 @@
 // records.
 
 import { createHash } from "node:crypto";
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisRecord } from "../../proto/model/redis/sink.ts";
 import { newId } from "../../proto/model/ids.ts";
@@ -21,7 +22,7 @@ export class Writers {
   readonly #random: Random;
   readonly #free: Writer[] = [];
   /** Keyed by the digest of the first record. */
-  readonly #failed = new Map<string, Failed>();
+  readonly #failed = new BoundedMap<string, Failed>(FAILED_MAX);
 
   constructor(random: Random) {
     this.#random = random;
@@ -37,7 +38,6 @@ export class Writers {
       await write(writer);
       this.#free.push({ id: writer.id, records: writer.records + records.length });
     } catch (error) {
-      if (this.#failed.size >= FAILED_MAX) this.#failed.delete(this.#failed.keys().next().value ?? "");
       this.#failed.set(key, { writer, records: records.length, digest: digestOf(name, records) });
       throw error;
     }

@@ -101,8 +101,7 @@ export class Serving {
         this.#report({ ...this.#status, error: errorText(error) }, isTick ? NOT_MEASURED : undefined);
       }
       drain?.resolve();
-      const cancel = clock.after(Math.min(waitMs, this.#tickAtMs - clock.monotonicMs()), () => this.#wake.raise());
-      await this.#wake.wait(signal).finally(cancel);
+      await this.#wake.waitAtMost(clock, Math.min(waitMs, this.#tickAtMs - clock.monotonicMs()), signal);
     }
   }
 

@@ -3,8 +3,8 @@
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
-import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText, unlessInvalid } from "../../proto/base/errors.ts";
+import { retry } from "../../proto/base/retry.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isBlockDevice } from "../../proto/model/volume/volume.ts";
@@ -35,18 +35,9 @@ export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTas
 export async function untilUnmounted(deps: TaskDeps, taskId: string, signal: AbortSignal): Promise<void> {
   const { clock, logger, volumes } = deps;
   const bound = { clock, ms: CLEANUP_TIMEOUT_MS, what: "unmounting a volume", parent: signal };
-  for (;;) {
-    try {
-      await withDeadline(bound, (soon) => volumes.release(containerIdOf(taskId), soon));
-      return;
-    } catch (error) {
-      signal.throwIfAborted();
-      if (error instanceof AssertionError) throw error;
-      logger.warn("failed to unmount a block device; the task's exit is not reported until it is unmounted", {
-        task: taskId,
-        error: errorText(error),
-      });
-    }
-    await clock.sleep(RETRY_MS, signal);
-  }
+  const message = "failed to unmount a block device; the task's exit is not reported until it is unmounted";
+  const onRetry = (error: unknown): void => logger.warn(message, { task: taskId, error: errorText(error) });
+  await retry({ clock, signal, delay: RETRY_MS, onRetry }, () =>
+    withDeadline(bound, (soon) => volumes.release(containerIdOf(taskId), soon)),
+  );
 }

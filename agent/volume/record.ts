@@ -1,9 +1,10 @@
 // A volume on disk: a directory with `_data`, which containers mount, and the metadata in `volume.json`. It is created
 // atomically.
 
-import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
+import { readJsonFile } from "../../proto/base/json-file.ts";
 
 export interface VolumeRecord {
   readonly name: string;
@@ -106,13 +107,12 @@ export async function hasDataDir(path: string): Promise<boolean> {
 
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */
 export async function readVolume(path: string): Promise<VolumeRecord | "damaged"> {
+  const decode = ({ guardedName, ...record }: VolumeRecord & { readonly guardedName?: string }): VolumeRecord =>
+    guardedName === undefined ? record : { ...record, name: guardedName };
   try {
-    const text = await readFile(join(path, FILE), "utf8");
-    const { guardedName, ...record } = JSON.parse(text) as VolumeRecord & { readonly guardedName?: string };
-    return guardedName === undefined ? record : { ...record, name: guardedName };
+    return (await readJsonFile(join(path, FILE), { decode })) ?? "damaged";
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (error instanceof SyntaxError || code === "ENOENT" || code === "ENOTDIR") return "damaged";
+    if ((error as NodeJS.ErrnoException).code === "ENOTDIR") return "damaged";
     throw error;
   }
 }

@@ -7,6 +7,7 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
@@ -38,7 +39,7 @@ export class VolumeReporter {
   readonly #options: ReporterOptions;
   readonly #inventory: VolumeInventory;
   /** Callers of `flush` that wait for the next report. */
-  readonly #waiting = new Set<() => void>();
+  readonly #waiting = new Set<Notifier>();
   #leader: Leader | undefined;
 
   constructor(options: ReporterOptions) {
@@ -63,15 +64,14 @@ export class VolumeReporter {
         const waiting = [...this.#waiting];
         try {
           stored = await abortable(this.#report({ leader, sessionId, stored }, signal), signal);
-          for (const wake of waiting) wake();
+          for (const reported of waiting) reported.raise();
         } catch (error) {
           signal.throwIfAborted();
           if (error instanceof AssertionError) throw error;
           stored = undefined;
           logger.warn("failed to report this node's volumes; retrying", { error: errorText(error) });
         }
-        const cancel = clock.after(CHECK_EVERY_MS, () => volumes.changed.raise());
-        await volumes.changed.wait(signal).finally(cancel);
+        await volumes.changed.waitAtMost(clock, CHECK_EVERY_MS, signal);
       }
     } finally {
       this.#leader = undefined;
@@ -80,17 +80,10 @@ export class VolumeReporter {
 
   /** Waits briefly for the leader to receive the current state. If it does not respond, the report is sent later. */
   async flush(signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<undefined>();
-    const wake = (): void => resolve(undefined);
-    const cancel = this.#options.clock.after(FLUSH_MS_MAX, wake);
-    this.#waiting.add(wake);
+    const reported = new Notifier();
+    this.#waiting.add(reported);
     this.#options.volumes.changed.raise();
-    try {
-      await abortable(promise, signal);
-    } finally {
-      cancel();
-      this.#waiting.delete(wake);
-    }
+    await reported.waitAtMost(this.#options.clock, FLUSH_MS_MAX, signal).finally(() => this.#waiting.delete(reported));
   }
 
   /** Returns which of the given volumes (at most one page) a service refers to, or the reason why that is unknown. */

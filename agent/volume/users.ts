@@ -2,10 +2,11 @@
 // restarted daemon knows the data is in use. An exited container counts until it is removed, because the next task of
 // its slot may be about to start.
 
-import { mkdir, readFile, readdir, rm } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
+import { readJsonFile } from "../../proto/base/json-file.ts";
 
 export interface VolumeUser {
   readonly containerId: string;
@@ -40,7 +41,7 @@ export class VolumeUsers {
   async open(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     for (const containerId of await readdir(this.#dir)) {
-      const user = parse(await readFile(join(this.#dir, containerId), "utf8"));
+      const user = await readJsonFile<VolumeUser>(join(this.#dir, containerId));
       if (user?.containerId === containerId) this.#users.set(containerId, user);
       else await rm(join(this.#dir, containerId), { recursive: true });
     }
@@ -122,13 +123,5 @@ export class VolumeUsers {
   /** Excludes the containers registered with `keep`. */
   ids(): readonly string[] {
     return [...this.#users.keys()].filter((id) => !this.#kept.has(id));
-  }
-}
-
-function parse(text: string): VolumeUser | undefined {
-  try {
-    return JSON.parse(text) as VolumeUser;
-  } catch {
-    return undefined;
   }
 }

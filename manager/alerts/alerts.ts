@@ -56,13 +56,8 @@ export class Alerts {
     await group.join().finally(end);
   }
 
-  async lead(signal: AbortSignal): Promise<void> {
-    const { store } = this.#options;
-    const outbox = storedOutbox(store);
-    const end = store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "webhookMessage")) outbox.changed.raise();
-    });
-    await this.#sender.run(outbox, signal).finally(end);
+  lead(signal: AbortSignal): Promise<void> {
+    return this.#sender.run(storedOutbox(this.#options.store), signal);
   }
 
   /** Makes one delivery attempt, ahead of any queued messages. */

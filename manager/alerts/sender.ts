@@ -5,13 +5,14 @@ import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
-import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { Webhook } from "../../proto/gen/alerts.ts";
 import { URL_LOST } from "../../proto/model/monitoring/webhook.ts";
 import type { Store } from "../store/store.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { formatForReceiver } from "./chat-formats.ts";
 import { type Message, signedHeaders } from "./message.ts";
 import type { Outbox, Outcome } from "./outbox.ts";
@@ -55,29 +56,20 @@ export class Sender {
     this.#options = options;
   }
 
-  async run(outbox: Outbox, signal: AbortSignal): Promise<void> {
-    const group = new Group(signal);
-    const busy = new Set<string>();
-    group.spawn(async (stop) => {
-      for (;;) {
-        for (const { webhookId } of outbox.waiting()) {
-          if (busy.has(webhookId)) continue;
-          busy.add(webhookId);
-          group.spawn(async () => {
-            await this.#drain(outbox, webhookId, stop);
-            busy.delete(webhookId);
-            outbox.changed.raise();
-          });
-        }
-        await outbox.changed.wait(stop);
-      }
+  run(outbox: Outbox, signal: AbortSignal): Promise<void> {
+    const loop = new WorkerLoop(this.#options, outbox.changed);
+    return loop.run(signal, {
+      kinds: ["webhookMessage"],
+      onCommit: (events) => {
+        for (const { kind, object, old } of events)
+          if (kind === "webhook" && (old?.secret !== object.secret || old.caPem !== object.caPem))
+            this.retryNow(object.id);
+      },
+      step: () => {
+        for (const { webhookId } of outbox.waiting())
+          loop.start(webhookId, (stop) => this.#drain(outbox, webhookId, stop));
+      },
     });
-    const end = this.#options.store.subscribe(({ events }) => {
-      for (const { kind, object, old } of events)
-        if (kind === "webhook" && (old?.secret !== object.secret || old.caPem !== object.caPem))
-          this.retryNow(object.id);
-    });
-    await group.join().finally(end);
   }
 
   /** Cuts the webhook's current backoff short. */
@@ -128,7 +120,10 @@ export class Sender {
       }
       if (outcome.result === "dropped") logger.warn("dropped an alert", { ...fields, error });
       this.counts[outcome.result] += 1;
-      await this.#persist(() => outbox.record(message, outcome), signal);
+      // Retry the write, so that a delivered message is not resent while the log is unavailable.
+      await retry({ clock, signal, delay: RETRY.firstMs, retryIf: isSwarmError }, () =>
+        outbox.record(message, outcome),
+      );
     }
   }
 
@@ -141,27 +136,9 @@ export class Sender {
       over.raise();
     };
     const pause = { webhookId, end };
-    const cancel = this.#options.clock.after(Math.min(waitMs, COUNT_EVERY_MS), () => over.raise());
     this.#pauses.add(pause);
-    try {
-      await over.wait(signal);
-      return leftMs;
-    } finally {
-      cancel();
-      this.#pauses.delete(pause);
-    }
-  }
-
-  /** Retries the write, so that a delivered message is not resent while the log is unavailable. */
-  async #persist(write: () => Promise<void>, signal: AbortSignal): Promise<void> {
-    for (;;) {
-      try {
-        await write();
-        return;
-      } catch (error) {
-        if (!isSwarmError(error)) throw error;
-        await this.#options.clock.sleep(RETRY.firstMs, signal);
-      }
-    }
+    const ms = Math.min(waitMs, COUNT_EVERY_MS);
+    await over.waitAtMost(this.#options.clock, ms, signal).finally(() => this.#pauses.delete(pause));
+    return leftMs;
   }
 }

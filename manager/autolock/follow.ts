@@ -1,13 +1,13 @@
 // Keeps this manager's disk on the cluster's unlock key, and tells the leader when it is.
 
-import { AssertionError } from "../../proto/base/assert.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { Store } from "../store/store.ts";
 import { autolockOf } from "../control/unlock-key.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { type RewrapDeps, rewrap } from "./rewrap.ts";
 
 const RETRY_FIRST_MS = 500;
@@ -26,36 +26,22 @@ export interface FollowDeps extends RewrapDeps {
   readonly logger: Logger;
 }
 
-/** Rejects with the signal's reason. */
-export async function followUnlockKey(deps: FollowDeps, signal: AbortSignal): Promise<never> {
-  const { clock, logger, random, store } = deps;
-  const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
-  const changed = new Notifier();
-  const unsubscribe = store.subscribe(({ events }) => {
-    if (events.some(({ kind }) => kind === "cluster")) changed.raise();
-  });
-  try {
-    for (;;) {
-      try {
-        // A store that is behind may hold an older key than the disk has, or none.
-        while (!isSettled(deps))
-          if (await deps.catchUp(signal)) await settle(deps, signal);
-          else await clock.sleep(QUORUM_RETRY_MS, signal);
-        backoff.reset();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error instanceof AssertionError) throw error;
-        logger.warn("failed to apply the cluster's unlock key; retrying", { error: errorText(error) });
-        await clock.sleep(backoff.nextMs(), signal);
-        continue;
-      }
-      // Installing a snapshot changes the store without events.
-      const cancel = clock.after(CHECK_MS, () => changed.raise());
-      await changed.wait(signal).finally(cancel);
-    }
-  } finally {
-    unsubscribe();
-  }
+/** Runs until the signal aborts. */
+export function followUnlockKey(deps: FollowDeps, signal: AbortSignal): Promise<void> {
+  const { clock, logger, random } = deps;
+  const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
+  const onRetry = (error: unknown): void =>
+    logger.warn("failed to apply the cluster's unlock key; retrying", { error: errorText(error) });
+  const loop = new WorkerLoop(deps);
+  const follow = async (): Promise<void> => {
+    // A store that is behind may hold an older key than the disk has, or none.
+    while (!isSettled(deps))
+      if (await deps.catchUp(signal)) await settle(deps, signal);
+      else await clock.sleep(QUORUM_RETRY_MS, signal);
+    // Installing a snapshot changes the store without events.
+    loop.wakeWithin(CHECK_MS);
+  };
+  return loop.run(signal, { kinds: ["cluster"], step: () => retry({ clock, signal, delay, onRetry }, follow) });
 }
 
 function isSettled({ lock, nodeId, store }: FollowDeps): boolean {

@@ -1,12 +1,12 @@
 // Removes the previous root CA's key from this manager's log and snapshots once a rotation has finished. An empty marker
 // file says that this is still to be done, so a crash or a failure only delays it.
 
-import { AssertionError } from "../../proto/base/assert.ts";
 import type { Disk } from "../../proto/base/disk.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { Store } from "../store/store.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { type LogRewriteDeps, rewriteLog } from "./rewrap.ts";
 
 const MARKER = "root-rotation";
@@ -19,29 +19,22 @@ export interface PurgeDeps extends LogRewriteDeps {
   readonly logger: Logger;
 }
 
-/** Rejects with the signal's reason. */
-export async function purgeOldRoots(deps: PurgeDeps, signal: AbortSignal): Promise<never> {
+/** Runs until the signal aborts. */
+export function purgeOldRoots(deps: PurgeDeps, signal: AbortSignal): Promise<void> {
   const { clock, logger, store } = deps;
-  const changed = new Notifier();
-  const unsubscribe = store.subscribe(({ events }) => {
-    if (events.length === 0 || events.some(({ kind }) => kind === "cluster")) changed.raise();
-  });
+  const onRetry = (error: unknown): void =>
+    logger.warn("failed to remove the old root CA's key from the log; retrying", { error: errorText(error) });
   let caDigest = store.view().clusters.all()[0]?.rootCa.caDigest;
-  try {
-    for (;;) {
-      try {
-        caDigest = await reconcile(deps, caDigest, signal);
-        await changed.wait(signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error instanceof AssertionError) throw error;
-        logger.warn("failed to remove the old root CA's key from the log; retrying", { error: errorText(error) });
-        await clock.sleep(RETRY_MS, signal);
-      }
-    }
-  } finally {
-    unsubscribe();
-  }
+  const loop = new WorkerLoop(deps);
+  return loop.run(signal, {
+    kinds: ["cluster"],
+    onCommit: (events) => {
+      if (events.length === 0) loop.wake();
+    },
+    step: async () => {
+      caDigest = await retry({ clock, signal, delay: RETRY_MS, onRetry }, () => reconcile(deps, caDigest, signal));
+    },
+  });
 }
 
 /** Returns the digest of the root that it has dealt with. A manager that was behind may have skipped a whole rotation. */

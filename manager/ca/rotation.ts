@@ -4,8 +4,8 @@
 import { sign } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { retry } from "../../proto/base/retry.ts";
 import { RootRotation, type RootRotationRequest, RootRotation_Phase as Phase } from "../../proto/gen/ca-rotation.ts";
 import type { RootCa } from "../../proto/gen/objects.ts";
 import { hasCaughtUp, targetRoot } from "../../proto/model/ca-rotation.ts";
@@ -14,6 +14,7 @@ import { revoked } from "../../proto/model/stored-join-token.ts";
 import { endorsedBytes } from "../../proto/rpc/roots.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { type CaSources, createRoot } from "./authority.ts";
 import { suppliedRoot } from "./supplied-root.ts";
 import { rotateTokens } from "./tokens.ts";
@@ -56,26 +57,14 @@ export async function driveRotations(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, logger, random, store } = deps;
-  const changed = new Notifier();
-  const unsubscribe = store.subscribe(({ events }) => {
-    if (events.some(({ kind }) => kind === "node" || kind === "cluster")) changed.raise();
-  });
-  try {
-    for (;;) {
-      try {
-        if (finishedPhase(store.view()) === undefined) await changed.wait(signal);
-        else await store.update((tx) => advance(tx, random));
-        signal.throwIfAborted();
-      } catch (error) {
-        signal.throwIfAborted();
-        if (!isSwarmError(error)) throw error;
-        logger.warn("failed to advance the root CA rotation; retrying", { error: errorText(error) });
-        await clock.sleep(RETRY_MS, signal);
-      }
-    }
-  } finally {
-    unsubscribe();
-  }
+  const onRetry = (error: unknown): void =>
+    logger.warn("failed to advance the root CA rotation; retrying", { error: errorText(error) });
+  const step = (): Promise<void> =>
+    retry({ clock, signal, delay: RETRY_MS, retryIf: isSwarmError, onRetry }, async () => {
+      while (!signal.aborted && finishedPhase(store.view()) !== undefined)
+        await store.update((tx) => advance(tx, random));
+    });
+  await new WorkerLoop(deps).run(signal, { kinds: ["node", "cluster"], step });
 }
 
 /** Returns the cluster and its rotation if every node has completed the current phase. */

@@ -5,14 +5,12 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
-import { Group } from "../../proto/base/task-group.ts";
 import type { Certificate } from "../../proto/gen/certificates.ts";
 import { RouteConfig_Tls as Tls } from "../../proto/gen/route-specs.ts";
 import { isRehearsal } from "../../proto/model/recovery.ts";
 import { dnsFor } from "../../proto/model/routes/acme-dns.ts";
-import { earlier } from "../pass.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { Accounts } from "./account.ts";
 import { AcmeError, type ChallengeType, type OpenAcme } from "./acme.ts";
 import { DnsJobRuns } from "./dns/job-runs.ts";
@@ -57,49 +55,28 @@ const ADVICE: Readonly<Record<string, string>> = {
 
 export class CertificateIssuer {
   readonly #deps: IssuerOptions & OrderDeps;
-  readonly #wake = new Notifier();
-  /** The lane of each certificate that has a job, by ID. */
-  readonly #busy = new Map<string, Work["lane"]>();
+  /** Its jobs are keyed by certificate ID. */
+  readonly #loop: WorkerLoop;
   #pausedUntilMs = 0;
 
   constructor(options: IssuerOptions) {
     this.#deps = { ...options, accounts: new Accounts(options), dnsJob: new DnsJobRuns(options) };
+    this.#loop = new WorkerLoop(options);
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, store } = this.#deps;
-    const group = new Group(signal);
-    const unsubscribe = store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "certificate" || kind === "cluster")) this.#wake.raise();
-    });
-    group.spawn(async (stop) => {
-      for (;;) {
-        const next = this.#startDue(group);
-        const waitMs = next === null ? undefined : Math.min(IDLE_MAX_MS, next - clock.now());
-        const cancel = waitMs === undefined ? undefined : clock.after(waitMs, () => this.#wake.raise());
-        await this.#wake.wait(stop).finally(cancel);
-      }
-    });
-    await group.join().finally(unsubscribe);
+  run(signal: AbortSignal): Promise<void> {
+    return this.#loop.run(signal, { kinds: ["certificate", "cluster"], step: () => this.#startDue() });
   }
 
-  /** Returns when more work is due. */
-  #startDue(group: Group): UnixMs | null {
+  #startDue(): void {
     const now = this.#deps.clock.now();
     const work = this.#work();
     const due = work.filter(({ atMs }) => atMs <= now).sort((a, b) => a.atMs - b.atMs);
     for (const { action, certificate, lane } of due) {
-      const { id } = certificate;
-      if (this.#busy.has(id)) continue;
-      if ([...this.#busy.values()].filter((each) => each === lane).length >= JOBS_MAX) continue;
-      this.#busy.set(id, lane);
-      group.spawn(async (stop) => {
-        await this.#attempt(new Job(this.#deps, certificate, stop), action);
-        this.#busy.delete(id);
-        this.#wake.raise();
-      });
+      if (this.#loop.jobCount(lane) >= JOBS_MAX) continue;
+      this.#loop.start(certificate.id, (stop) => this.#attempt(new Job(this.#deps, certificate, stop), action), lane);
     }
-    return earlier(work.map(({ atMs }) => (atMs > now ? atMs : null)));
+    for (const { atMs } of work) if (atMs > now) this.#loop.wakeWithin(Math.min(IDLE_MAX_MS, atMs - now));
   }
 
   #work(): readonly Work[] {
@@ -109,7 +86,7 @@ export class CertificateIssuer {
     const origins = new Map<Tls, string>(sources.map((source) => [source, currentOrigin(view, source)]));
     return view.certificates.all().flatMap((certificate): readonly Work[] => {
       const { failure, followsWildcard, host, id, order, origin, renewAtMs, renewalCheckAtMs, source } = certificate;
-      if (this.#busy.has(id)) return [];
+      if (this.#loop.isRunning(id)) return [];
       const record = isRehearsal(view) ? undefined : nextRemoval(certificate);
       const removal: Work[] = record
         ? [{ certificate, action: "remove", lane: "removal", atMs: record.retryAtMs }]

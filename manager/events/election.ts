@@ -3,6 +3,7 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { Election } from "../../proto/gen/control.ts";
 import { isNotApplied } from "../store/not-applied.ts";
 import type { Store } from "../store/store.ts";
@@ -15,14 +16,9 @@ export async function recordElection(
   elected: Election,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      await store.update(() => undefined, { elected });
-      return;
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      if (!isNotApplied(error)) return;
-    }
-    await clock.sleep(RETRY_MS, signal);
-  }
+  if (signal.aborted) return;
+  const write = (): Promise<void> => store.update(() => undefined, { elected });
+  await retry({ clock, signal, delay: RETRY_MS, retryIf: isNotApplied }, write).catch((error: unknown) => {
+    if (!isSwarmError(error)) throw error;
+  });
 }

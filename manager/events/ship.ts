@@ -1,11 +1,11 @@
 // The leader ships cluster events from its history to Redis. Progress is tracked only in Redis, so a new leader, a lost
 // reply and a flushed Redis are all handled the same way: resume after the last event in Redis.
 
-import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { type RedisWriter, newestRecord, retryWithRedis } from "../../proto/model/redis/helpers.ts";
 import { CLUSTER_EVENTS, eventFromRecord, comesAfter, eventRecord } from "../../proto/model/redis/events.ts";
@@ -27,15 +27,12 @@ const REST_MS = 100;
 const AFTER_FAILURE_MS = 10_000;
 
 export async function shipEvents(options: ShipOptions, signal: AbortSignal): Promise<never> {
+  const { clock, logger } = options;
+  const onRetry = (error: unknown): void =>
+    logger.warn("failed to send events to Redis; retrying", { error: errorText(error) });
   for (;;) {
-    try {
-      await new EventShipper(options).run(signal);
-      await options.clock.sleep(GATHER_MS, signal);
-    } catch (error) {
-      if (signal.aborted || error instanceof AssertionError) throw error;
-      options.logger.warn("failed to send events to Redis; retrying", { error: errorText(error) });
-      await options.clock.sleep(AFTER_FAILURE_MS, signal);
-    }
+    await retry({ clock, signal, delay: AFTER_FAILURE_MS, onRetry }, () => new EventShipper(options).run(signal));
+    await clock.sleep(GATHER_MS, signal);
   }
 }
 

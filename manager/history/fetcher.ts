@@ -63,8 +63,7 @@ export class Fetcher {
     const { clock, logger, onProgress, writer } = this.#options;
     this.#sources = sources;
     for (;;) {
-      const cancel = clock.after(this.#backoff.nextMs(), () => this.#due.raise());
-      await this.#due.wait(signal).finally(cancel);
+      await this.#due.waitAtMost(clock, this.#backoff.nextMs(), signal);
       await writer.flush();
       for (const source of sources()) {
         try {

@@ -140,9 +140,7 @@ export class Reader implements History {
 
   async #wait(reader: Notifier, ms: number, signal: AbortSignal): Promise<void> {
     if (this.#isClosed) throw new SwarmError("Unavailable", "the manager is stopping");
-    const cancel =
-      ms === Infinity ? undefined : this.#options.clock.after(Math.min(ms, RECHECK_MS), () => reader.raise());
-    await reader.wait(signal).finally(cancel);
+    await reader.waitAtMost(this.#options.clock, ms === Infinity ? ms : Math.min(ms, RECHECK_MS), signal);
   }
 
   #admit(readersMax: number): Notifier {

@@ -57,8 +57,7 @@ export class Writer {
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
       await this.#begun.wait(signal);
-      const cancel = this.#options.clock.after(BATCH_MS, () => this.#due.raise());
-      await this.#due.wait(signal).finally(cancel);
+      await this.#due.waitAtMost(this.#options.clock, BATCH_MS, signal);
       await this.flush();
     }
   }

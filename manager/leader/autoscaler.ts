@@ -1,8 +1,6 @@
 // Supplies the autoscaling advisor with the routers' reports and the nodes' stats, and wakes the passes when it finds a
 // service to scale. Without an autoscaled service, it has no timer and queries no node.
 
-import { Notifier } from "../../proto/base/notifier.ts";
-import { Group } from "../../proto/base/task-group.ts";
 import { FiguresOpen } from "../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
@@ -11,6 +9,7 @@ import { type Advisor, REVIEW_MS } from "../autoscale/advisor.ts";
 import { type NodeQueryDeps, queryNode } from "../control/nodes/query-nodes.ts";
 import type { RouterReports } from "../routing/reports.ts";
 import type { Store } from "../store/store.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 
 /** A node takes up to a second to measure. */
 const RESPONSE_TIMEOUT_MS = 3_000;
@@ -27,9 +26,6 @@ export interface AutoscalerOptions extends NodeQueryDeps {
 
 export class Autoscaler {
   readonly #options: AutoscalerOptions;
-  readonly #changed = new Notifier();
-  /** IDs of the nodes that are being queried continuously. */
-  readonly #polled = new Set<string>();
   #measured: ReadonlyMap<string, ReadonlySet<string>> = new Map();
 
   constructor(options: AutoscalerOptions) {
@@ -40,40 +36,29 @@ export class Autoscaler {
   async run(signal: AbortSignal): Promise<void> {
     const { advisor, clock, routers, store, wakePasses } = this.#options;
     for (const service of store.view().services.all()) advisor.track(service);
-    const subscriptions = [
-      store.subscribe(({ events }) => {
+    const unsubscribe = routers.subscribe((nodeId, report) => {
+      if (advisor.takeReport(store.view(), { nodeId, report }, clock.now())) wakePasses();
+    });
+    const loop = new WorkerLoop(this.#options);
+    const running = loop.run(signal, {
+      onCommit: (events) => {
         for (const { kind, object } of events) if (kind === "service") advisor.track(object);
-        if (!advisor.isEmpty) this.#changed.raise();
-      }),
-      routers.subscribe((nodeId, report) => {
-        if (advisor.takeReport(store.view(), { nodeId, report }, clock.now())) wakePasses();
-      }),
-    ];
-    const group = new Group(signal);
-    group.spawn((stop) => this.#review(group, stop));
-    try {
-      await group.join();
-    } finally {
-      for (const unsubscribe of subscriptions) unsubscribe();
-    }
+        if (!advisor.isEmpty) loop.wake();
+      },
+      step: (stop) => this.#review(loop, stop),
+    });
+    await running.finally(unsubscribe);
   }
 
-  async #review(group: Group, signal: AbortSignal): Promise<void> {
+  async #review(loop: WorkerLoop, signal: AbortSignal): Promise<void> {
     const { advisor, clock, routers, store, wakePasses } = this.#options;
-    for (;;) {
-      const view = store.view();
-      this.#measured = advisor.measuredServices(view);
-      for (const nodeId of this.#measured.keys()) {
-        if (this.#polled.has(nodeId)) continue;
-        this.#polled.add(nodeId);
-        group.spawn((stop) => this.#poll(nodeId, stop));
-      }
-      if (advisor.isEmpty) await this.#changed.wait(signal);
-      else {
-        if (advisor.review(view, routers.routerIds(), clock.now())) wakePasses();
-        await clock.sleep(REVIEW_MS, signal);
-      }
-    }
+    const view = store.view();
+    this.#measured = advisor.measuredServices(view);
+    for (const nodeId of this.#measured.keys()) loop.start(nodeId, (stop) => this.#poll(nodeId, stop));
+    if (advisor.isEmpty) return;
+    if (advisor.review(view, routers.routerIds(), clock.now())) wakePasses();
+    await clock.sleep(REVIEW_MS, signal);
+    loop.wake();
   }
 
   /** Resolves once the node has no task to measure. */
@@ -86,7 +71,6 @@ export class Autoscaler {
       if (node?.status.state === NodeStatus_State.READY) await this.#measure(node, [...names], signal);
       await clock.sleep(Math.max(0, nextMs - clock.monotonicMs()), signal);
     }
-    this.#polled.delete(nodeId);
   }
 
   /** A failure leaves the node's tasks without stats, which prevents scaling down and which `why` reports. */

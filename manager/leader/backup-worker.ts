@@ -3,8 +3,6 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
-import { Group } from "../../proto/base/task-group.ts";
 import { checkScheduleOf, nextCheckAtMs } from "../../proto/model/volume/damage.ts";
 import type { NormalizedBackupDestination, NormalizedBackupState } from "../../proto/model/volume/objects.ts";
 import { type Repositories, repositoryTroubleOf } from "../../proto/model/volume/repository.ts";
@@ -17,6 +15,7 @@ import { outcomeOf } from "../control/backups/maintenance/outcome.ts";
 import { type Maintenance, destinationOf, whyNeeded } from "../control/backups/maintenance/turns.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { Store } from "../store/store.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import { whyLocked } from "../volumes/backups/jobs.ts";
 import { failed, isRunning, succeeded } from "../volumes/backups/runs.ts";
 import { repositoryForRun } from "../volumes/backups/series.ts";
@@ -36,9 +35,7 @@ const TICK_MS = 60_000;
 
 export class BackupWorker {
   readonly #options: BackupWorkerOptions;
-  readonly #changed = new Notifier();
-  /** The kinds of work in progress, as "DESTINATION_ID/KIND". */
-  readonly #working = new Set<string>();
+  readonly #loop: WorkerLoop;
   /** IDs of the destinations that a failure has shown to be full, or to lack data. */
   readonly #troubled = { full: new Set<string>(), damaged: new Set<string>() };
   /** IDs of those in which a restore met the damage, so that only reading the data may find it. */
@@ -48,33 +45,28 @@ export class BackupWorker {
 
   constructor(options: BackupWorkerOptions) {
     this.#options = options;
+    this.#loop = new WorkerLoop(options);
   }
 
   /** Runs until the signal aborts. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
+    return this.#loop.run(signal, {
+      kinds: ["backupState", "backupDestination"],
+      onCommit: (events) => events.forEach((event) => this.#observe(event)),
+      step: () => this.#startDue(),
+    });
+  }
+
+  #startDue(): void {
     const { clock, store } = this.#options;
-    const unsubscribe = store.subscribe(({ events }) => {
-      for (const event of events) this.#observe(event);
-    });
-    const group = new Group(signal);
-    group.spawn(async (stop) => {
-      for (;;) {
-        const usable = store
-          .view()
-          .backupDestinations.all()
-          .filter((each) => whyLocked(each) === undefined);
-        for (const destination of usable) this.#startWork(group, destination);
-        const untilCheckMs = Math.min(...usable.map((each) => this.#checkDueAtMs(each))) - clock.now();
-        const ms = untilCheckMs > 0 ? Math.min(untilCheckMs, WAIT_MS) : TICK_MS;
-        const cancelTimer = usable.length === 0 ? undefined : clock.after(ms, () => this.#changed.raise());
-        await this.#changed.wait(stop).finally(cancelTimer);
-      }
-    });
-    await group.join().finally(unsubscribe);
+    const destinations = store.view().backupDestinations.all();
+    const usable = destinations.filter((each) => whyLocked(each) === undefined);
+    for (const destination of usable) this.#startWork(destination);
+    const untilCheckMs = Math.min(...usable.map((each) => this.#checkDueAtMs(each))) - clock.now();
+    if (usable.length > 0) this.#loop.wakeWithin(untilCheckMs > 0 ? Math.min(untilCheckMs, WAIT_MS) : TICK_MS);
   }
 
   #observe({ action, kind, object }: StoreEvent): void {
-    if (kind === "backupState" || kind === "backupDestination") this.#changed.raise();
     if (kind !== "volumeJob" || action !== "update" || !object.work || !("destinationId" in object.work.value)) return;
     const { status, work } = object;
     const { destinationId } = object.work.value;
@@ -85,7 +77,7 @@ export class BackupWorker {
   #note({ destinationId }: { readonly destinationId: string }, trouble: string | undefined): void {
     if (trouble !== "full" && trouble !== "damaged") return;
     this.#troubled[trouble].add(destinationId);
-    this.#changed.raise();
+    this.#loop.wake();
   }
 
   #checkDueAtMs(destination: NormalizedBackupDestination): UnixMs {
@@ -95,13 +87,17 @@ export class BackupWorker {
     return nextCheckAtMs(destination, lastAtMs);
   }
 
-  #startWork(group: Group, destination: NormalizedBackupDestination): void {
+  #startWork(destination: NormalizedBackupDestination): void {
     const { clock, store } = this.#options;
     const { id } = destination;
     const { damaged, full } = this.#troubled;
     const start = (kind: string, action: (work: Maintenance) => Promise<void>): void =>
-      this.#spawn(group, `${id}/${kind}`, (signal) =>
-        action({ ...this.#options, destinationId: id, waitMs: WAIT_MS, signal }),
+      this.#loop.start(`${id}/${kind}`, (signal) =>
+        action({ ...this.#options, destinationId: id, waitMs: WAIT_MS, signal }).catch((error: unknown) => {
+          // Work whose result was not committed is still due.
+          if (!isSwarmError(error)) throw error;
+          return clock.sleep(RETRY_MS, signal);
+        }),
       );
     const states = store
       .view()
@@ -123,22 +119,6 @@ export class BackupWorker {
         const readsAll = this.#unreadable.delete(id) && destination.repository?.damage === undefined;
         await checkRepository(work, readsAll ? 100 : isDue ? checkScheduleOf(destination).readPercent : 0);
       });
-  }
-
-  #spawn(group: Group, key: string, action: (signal: AbortSignal) => Promise<void>): void {
-    if (this.#working.has(key)) return;
-    this.#working.add(key);
-    group.spawn(async (stop) => {
-      try {
-        await action(stop);
-      } catch (error) {
-        // Work whose result was not committed is still due.
-        if (!isSwarmError(error)) throw error;
-        await this.#options.clock.sleep(RETRY_MS, stop);
-      }
-      this.#working.delete(key);
-      this.#changed.raise();
-    });
   }
 
   async #backUp(work: Maintenance, running: NormalizedBackupState): Promise<void> {

@@ -2,9 +2,7 @@
 // node. Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
 
 import { Backoff } from "../../proto/base/backoff.ts";
-import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -15,6 +13,7 @@ import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import { REPORTS_MS, type TransferDeps, haveAllReported, transferImage } from "../images/transfer.ts";
 import { imageNeeds } from "../store/image-needs.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 
 export interface ImageCopierOptions extends TransferDeps {
   readonly random: Random;
@@ -46,15 +45,15 @@ const KEEPING_LEVEL = 3;
 
 export class ImageCopier {
   readonly #options: ImageCopierOptions;
-  readonly #changed = new Notifier();
+  readonly #loop: WorkerLoop;
   /** By digest. Kept until the image has a second copy or is no longer needed. */
   readonly #attempts = new Map<string, Attempts>();
-  readonly #copying = new Set<string>();
   /** The ids of the services to recheck, or undefined for all. */
   #serviceIds: Set<string> | undefined;
 
   constructor(options: ImageCopierOptions) {
     this.#options = options;
+    this.#loop = new WorkerLoop(options);
   }
 
   /** Schedules a recheck of one service, or of all. */
@@ -62,67 +61,59 @@ export class ImageCopier {
     const { isEmpty } = this.#options.sources.locations;
     if (serviceId === undefined || isEmpty) this.#serviceIds = undefined;
     else this.#serviceIds?.add(serviceId);
-    if (!isEmpty) this.#changed.raise();
+    if (!isEmpty) this.#loop.wake();
   }
 
   /** Runs until the signal aborts. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, store } = this.#options;
+  run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
     const reportsDueMs = clock.monotonicMs() + REPORTS_MS;
-    const unsubscribe = store.subscribe(({ events }) => {
-      for (const { kind, object } of events)
-        if (kind === "service") this.wake(object.id);
-        else if (kind === "node" || kind === "deployment") this.wake();
-    });
-    const group = new Group(signal);
-    group.spawn(async (stop) => {
-      let cancelTimer: (() => void) | undefined;
-      for (;;) {
-        await this.#changed.wait(stop).finally(cancelTimer);
+    return this.#loop.run(signal, {
+      startsIdle: true,
+      onCommit: (events) => {
+        for (const { kind, object } of events)
+          if (kind === "service") this.wake(object.id);
+          else if (kind === "node" || kind === "deployment") this.wake();
+      },
+      step: async (stop) => {
         await clock.sleep(COLLECT_MS, stop);
-        const isEarly = clock.monotonicMs() < reportsDueMs && !haveAllReported(this.#options);
-        const dueMs = isEarly ? reportsDueMs : this.#startCopies(group);
-        cancelTimer =
-          dueMs === Infinity ? undefined : clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => this.wake());
-      }
+        if (clock.monotonicMs() < reportsDueMs && !haveAllReported(this.#options)) {
+          this.#serviceIds = undefined;
+          this.#loop.wakeWithin(reportsDueMs - clock.monotonicMs());
+        } else this.#startCopies();
+      },
     });
-    await group.join().finally(unsubscribe);
   }
 
-  /** Returns the time of the next retry. */
-  #startCopies(group: Group): number {
+  #startCopies(): void {
     const { clock, random, sources } = this.#options;
     // Unfinished attempts may belong to any service.
     const singles = this.#singleCopies(this.#attempts.size === 0 ? this.#serviceIds : undefined);
     this.#serviceIds = new Set();
     for (const digest of this.#attempts.keys()) if (!singles.has(digest)) this.#attempts.delete(digest);
-    let dueMs = Infinity;
     for (const [digest, single] of singles) {
-      if (this.#copying.size >= COPIES_AT_ONCE) break;
-      if (this.#copying.has(digest) || sources.locations.readyNodesWith(digest, "fetching").length > 0) continue;
+      if (this.#loop.jobCount() >= COPIES_AT_ONCE) break;
+      if (this.#loop.isRunning(digest) || sources.locations.readyNodesWith(digest, "fetching").length > 0) continue;
       const attempts = this.#attempts.get(digest) ?? {
         backoff: new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random }),
         counts: new Map<string, number>(),
         notBeforeMs: -Infinity,
       };
       if (clock.monotonicMs() < attempts.notBeforeMs) {
-        dueMs = Math.min(dueMs, attempts.notBeforeMs);
+        this.#loop.wakeWithin(attempts.notBeforeMs - clock.monotonicMs());
         continue;
       }
       const node = this.#target(single, attempts);
       if (node === undefined) continue;
       this.#attempts.set(digest, attempts);
       attempts.counts.set(node.id, (attempts.counts.get(node.id) ?? 0) + 1);
-      this.#copying.add(digest);
-      group.spawn(async (stop) => {
+      this.#loop.start(digest, async (stop) => {
         await this.#copy(single, node, stop);
         // Back off after a success too, because the copy counts only once the node has reported it.
         attempts.notBeforeMs = clock.monotonicMs() + attempts.backoff.nextMs();
-        this.#copying.delete(digest);
         this.wake();
       });
     }
-    return dueMs;
   }
 
   #singleCopies(serviceIds: ReadonlySet<string> | undefined): ReadonlyMap<string, SingleCopy> {

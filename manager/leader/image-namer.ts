@@ -6,6 +6,7 @@ import { Notifier } from "../../proto/base/notifier.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import { NameInheritance } from "../images/inheritance.ts";
 import { transferImage } from "../images/transfer.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 import type { ImageCopierOptions } from "./image-copier.ts";
 
 const COLLECT_MS = 500;
@@ -14,11 +15,12 @@ const RETRY = { firstMs: 2_000, maxMs: 60_000 };
 export class ImageNamer {
   readonly #options: ImageCopierOptions;
   readonly #names: NameInheritance;
-  readonly #changed = new Notifier();
+  readonly #loop: WorkerLoop;
   readonly #unrecorded = new Notifier();
 
   constructor(options: ImageCopierOptions) {
     this.#options = options;
+    this.#loop = new WorkerLoop(options);
     this.#names = new NameInheritance(options);
   }
 
@@ -28,15 +30,15 @@ export class ImageNamer {
   }
 
   /** Runs until the signal aborts. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger, random, store } = this.#options;
+  run(parent: AbortSignal): Promise<void> {
+    const { clock, logger, random } = this.#options;
     const backoff = new Backoff({ ...RETRY, random });
-    const unsubscribe = store.subscribe(({ events }) => {
-      if (events.some(({ kind }) => kind === "node")) this.#wake();
-    });
-    try {
-      for (;;) {
-        await this.#changed.wait(signal);
+    return this.#loop.run(parent, {
+      startsIdle: true,
+      onCommit: (events) => {
+        if (events.some(({ kind }) => kind === "node")) this.#wake();
+      },
+      step: async (signal) => {
         await clock.sleep(COLLECT_MS, signal);
         const handovers = this.#names.plan();
         this.#unrecorded.raise();
@@ -48,10 +50,8 @@ export class ImageNamer {
         }
         if (handovers.length === 0) backoff.reset();
         else await clock.sleep(backoff.nextMs(), signal).then(() => this.#wake());
-      }
-    } finally {
-      unsubscribe();
-    }
+      },
+    });
   }
 
   /** Runs beside `run`, whose transfers can be slow. The next leader would pass on an outdated name. */
@@ -72,7 +72,7 @@ export class ImageNamer {
 
   #wake(): void {
     if (this.#options.sources.locations.isEmpty) return;
-    this.#changed.raise();
+    this.#loop.wake();
     this.#unrecorded.raise();
   }
 }

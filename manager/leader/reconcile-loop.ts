@@ -228,14 +228,11 @@ export class ReconcileLoop {
   /** Resolves at the next commit, at `next`, or when the signal aborts. */
   async #idle(next: UnixMs | null, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
-    const waitMs = next === null ? IDLE_MAX_MS : Math.min(IDLE_MAX_MS, Math.max(0, next - clock.now()));
-    const cancel = next === null ? undefined : clock.after(waitMs, () => this.#wake.raise());
+    const waitMs = next === null ? undefined : Math.min(IDLE_MAX_MS, Math.max(0, next - clock.now()));
     try {
-      await this.#wake.wait(signal);
+      await this.#wake.waitAtMost(clock, waitMs, signal);
     } catch (error) {
       if (!signal.aborted) throw error;
-    } finally {
-      cancel?.();
     }
   }
 

@@ -2,6 +2,7 @@
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import { retry } from "../../proto/base/retry.ts";
 import type { RaftMembershipService } from "../../proto/gen/raft.ts";
 import { THIS_RELEASE } from "../../proto/model/levels.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
@@ -22,15 +23,11 @@ export async function announceAddress(
   const { caller, log, membership } = self;
   const backoff = new Backoff({ firstMs: ANNOUNCE_FIRST_MS, maxMs: ANNOUNCE_MAX_MS, random });
   const { addr, raftId } = log.self;
-  while (addr !== "" && addr !== advertiseAddr && !log.isRemoved) {
-    try {
-      await membership.join({ addr: advertiseAddr, raftId, program: THIS_RELEASE }, { caller, signal });
-      logger.info("announced the new address to the other managers", { addr: advertiseAddr });
-      return;
-    } catch (error) {
-      signal.throwIfAborted();
-      logger.warn("failed to announce the new address to the other managers; retrying", { error: errorText(error) });
-    }
-    await clock.sleep(backoff.nextMs(), signal);
-  }
+  const onRetry = (error: unknown): void =>
+    logger.warn("failed to announce the new address to the other managers; retrying", { error: errorText(error) });
+  await retry({ clock, signal, delay: backoff, onRetry }, async () => {
+    if (addr === "" || addr === advertiseAddr || log.isRemoved) return;
+    await membership.join({ addr: advertiseAddr, raftId, program: THIS_RELEASE }, { caller, signal });
+    logger.info("announced the new address to the other managers", { addr: advertiseAddr });
+  });
 }

@@ -5,7 +5,6 @@ import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -14,6 +13,7 @@ import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { GroupLog } from "./group-log.ts";
 import { type RoleAction, roleAction, roleActions } from "./role-actions.ts";
 import type { Store } from "../store/store.ts";
+import { WorkerLoop } from "../store/worker-loop.ts";
 
 export interface RoleManagerOptions {
   readonly store: Store;
@@ -32,7 +32,6 @@ const RETRY_MAX_MS = 5_000;
 
 export class RoleManager {
   readonly #options: RoleManagerOptions;
-  readonly #wake: Notifier = new Notifier();
 
   constructor(options: RoleManagerOptions) {
     this.#options = options;
@@ -40,28 +39,19 @@ export class RoleManager {
 
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { log, random, store } = this.#options;
+    const { log, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
-    const wake = (): void => this.#wake.raise();
-    const unsubscribe = [
-      log.subscribe(wake),
-      store.subscribe(({ events }) => {
-        if (events.some((event) => event.kind === "node")) wake();
-      }),
-    ];
-    try {
-      while (!signal.aborted) {
-        const actions = this.#actions();
-        if (actions.length === 0) {
-          await this.#idle(this.#hasLearners() ? LEARNER_POLL_MS : undefined, signal);
-          continue;
-        }
-        if (await this.#actAll(actions, signal)) backoff.reset();
-        else await this.#idle(backoff.nextMs(), signal);
-      }
-    } finally {
-      for (const end of unsubscribe) end();
-    }
+    const loop = new WorkerLoop(this.#options);
+    const step = async (): Promise<void> => {
+      const actions = this.#actions();
+      if (actions.length === 0) loop.wakeWithin(this.#hasLearners() ? LEARNER_POLL_MS : Infinity);
+      else if (await this.#actAll(actions, signal)) {
+        backoff.reset();
+        loop.wake();
+      } else loop.wakeWithin(backoff.nextMs());
+    };
+    const unsubscribe = log.subscribe(() => loop.wake());
+    await loop.run(signal, { kinds: ["node"], step }).finally(unsubscribe);
   }
 
   #actions(): readonly RoleAction[] {
@@ -150,17 +140,5 @@ export class RoleManager {
       const member = members.find((each) => each.nodeId === nodeId);
       if (roleAction(node, { member, isAlone: members.length === 1 })?.kind === kind) tx.nodes.update(change(node));
     });
-  }
-
-  /** Resolves on a change, after `ms`, or when the signal aborts. */
-  async #idle(ms: number | undefined, signal: AbortSignal): Promise<void> {
-    const cancel = ms === undefined ? undefined : this.#options.clock.after(ms, () => this.#wake.raise());
-    try {
-      await this.#wake.wait(signal);
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    } finally {
-      cancel?.();
-    }
   }
 }

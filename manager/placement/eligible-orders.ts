@@ -1,6 +1,7 @@
 // Keeps all nodes ordered by task count, and caches that order for the available nodes that meet a set of constraints.
 // Drained, down and excluded nodes tend to have the fewest tasks, so every placement would otherwise examine them first.
 
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import { eligibilityOf } from "./eligibility.ts";
 import type { Filter } from "./filters.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -17,7 +18,7 @@ interface Subset {
 
 export class EligibleOrders {
   readonly #all = new NodeOrder();
-  readonly #subsets = new Map<string, Subset>();
+  readonly #subsets = new BoundedMap<string, Subset>(SUBSETS_MAX);
 
   add(load: NodeLoad): void {
     this.#all.add(load);
@@ -48,7 +49,5 @@ export class EligibleOrders {
     const order = new NodeOrder();
     for (const load of this.#all.walk()) if (includes(load)) order.add(load);
     this.#subsets.set(key, { includes, order });
-    const [oldest = ""] = this.#subsets.keys();
-    if (this.#subsets.size > SUBSETS_MAX) this.#subsets.delete(oldest);
   }
 }

@@ -1,5 +1,6 @@
 // Caches a node ranking for each combination of strategy, preferences and constraints, and updates it on its next use.
 
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import type { Placement } from "../../proto/gen/specs.ts";
 import { eligibilityOf } from "./eligibility.ts";
 import type { Filter } from "./filters.ts";
@@ -19,7 +20,7 @@ interface Entry {
 
 export class RankingCache {
   readonly #loads: ReadonlyMap<string, NodeLoad>;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new BoundedMap<string, Entry>(RANKINGS_MAX);
   #nodesSorted = 0;
 
   constructor(loads: ReadonlyMap<string, NodeLoad>) {
@@ -42,10 +43,7 @@ export class RankingCache {
     const entry = this.#entries.get(key);
     const ranking = (entry && this.#updated(entry)) ?? new NodeRanking(placement, eligibility, this.#loads.values());
     this.#nodesSorted += ranking === entry?.ranking ? entry.changed.size : this.#loads.size;
-    this.#entries.delete(key);
     this.#entries.set(key, { ranking, changed: new Set() });
-    const [oldest = ""] = this.#entries.keys();
-    if (this.#entries.size > RANKINGS_MAX) this.#entries.delete(oldest);
     return ranking;
   }
 

@@ -1,5 +1,6 @@
 // A pool of connections to other managers, one per address, opened on first use.
 
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import type { Client, Service } from "../../proto/rpc/methods.ts";
 
 /** A connection to one manager. */
@@ -16,7 +17,7 @@ const LINKS_MAX = 32;
 export class Peers {
   readonly #connect: (addr: string) => ManagerLink;
   /** By address, least recently used first. */
-  readonly #links = new Map<string, ManagerLink>();
+  readonly #links = new BoundedMap<string, ManagerLink>(LINKS_MAX, (link) => link.close());
 
   constructor(connect: (addr: string) => ManagerLink) {
     this.#connect = connect;
@@ -24,13 +25,7 @@ export class Peers {
 
   to(addr: string): ManagerLink {
     const link = this.#links.get(addr) ?? this.#connect(addr);
-    this.#links.delete(addr);
     this.#links.set(addr, link);
-    for (const [oldest, each] of this.#links) {
-      if (this.#links.size <= LINKS_MAX) break;
-      this.#links.delete(oldest);
-      each.close();
-    }
     return link;
   }
 

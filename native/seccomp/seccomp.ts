@@ -2,6 +2,7 @@
 // seccomp(2) takes. All system call policy is decided here, and the shim only loads the result.
 
 import { constants } from "node:os";
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import { assemble } from "./program.ts";
 import type { SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 import {
@@ -21,7 +22,7 @@ type Rule = SpecSeccomp["syscalls"][number];
  * Profiles are cached by architecture and capabilities. Few services change capabilities, so there are few variants.
  */
 const PROFILES_MAX = 64;
-const profiles = new Map<string, SpecSeccomp>();
+const profiles = new BoundedMap<string, SpecSeccomp>(PROFILES_MAX);
 
 export interface SeccompOptions {
   /** A `process.arch` value. Defaults to the host's. */
@@ -39,7 +40,6 @@ export function defaultSeccomp(options: SeccompOptions & { readonly capabilities
   const known = profiles.get(key);
   if (known !== undefined) return known;
   const profile = buildDefault(arch, held);
-  if (profiles.size >= PROFILES_MAX) profiles.clear();
   profiles.set(key, profile);
   return profile;
 }

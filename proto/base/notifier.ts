@@ -1,5 +1,7 @@
 // A coalescing wake-up signal for level-triggered loops: several notifications before a wait count as one.
 
+import type { Clock } from "./clock.ts";
+
 /** Supports one waiter at a time. */
 export class Notifier {
   #raised = false;
@@ -32,5 +34,11 @@ export class Notifier {
         signal.addEventListener("abort", fail, { once: true });
       }
     });
+  }
+
+  /** Like `wait`, but also resolves after `ms`, unless that is undefined or infinite. */
+  waitAtMost(clock: Clock, ms: number | undefined, signal: AbortSignal): Promise<void> {
+    const cancel = ms === undefined || ms === Infinity ? undefined : clock.after(ms, () => this.raise());
+    return this.wait(signal).finally(cancel);
   }
 }

@@ -1,12 +1,12 @@
 // The build cache index, held in memory and saved to one file. It is only a hint: a record is valid only while the
 // image store has its layer, which the store verifies after a power failure.
 
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Layer } from "../../image/store/build-store.ts";
 import type { CacheRecord } from "../types.ts";
@@ -46,12 +46,12 @@ export class CacheRecords {
   /** Must be called before the image store opens, because the store removes unreferenced layers. */
   async open(): Promise<void> {
     const { dir, logger } = this.#options;
-    try {
-      for (const record of JSON.parse(await readFile(join(dir, FILE), "utf8")) as StoredRecord[]) this.#index(record);
-    } catch (error) {
-      if (diskErrorCode(error) !== "ENOENT")
-        logger.warn("failed to read the build cache, starting with an empty one", { error: errorText(error) });
-    }
+    await readJsonFile(join(dir, FILE), {
+      bestEffort: true,
+      decode: (records: readonly StoredRecord[]) => records.forEach((record) => this.#index(record)),
+      onDamaged: (error) =>
+        logger.warn("failed to read the build cache, starting with an empty one", { error: errorText(error) }),
+    });
   }
 
   all(): readonly StoredRecord[] {

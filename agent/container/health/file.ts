@@ -1,9 +1,9 @@
 // Stores a container's health check in its directory, so that a restarted daemon can resume it even if the image is
 // gone.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { HealthCheck } from "./config.ts";
 
 const FILE = "health.json";
@@ -19,11 +19,6 @@ export async function writeHealth(dir: string, record: HealthRecord): Promise<vo
 }
 
 /** Returns undefined if there is no check. Only a power failure can corrupt the file, and no container survives one. */
-export async function readHealth(dir: string): Promise<HealthRecord | undefined> {
-  try {
-    return JSON.parse(await readFile(join(dir, FILE), "utf8")) as HealthRecord;
-  } catch (error) {
-    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+export function readHealth(dir: string): Promise<HealthRecord | undefined> {
+  return readJsonFile(join(dir, FILE));
 }

@@ -1,9 +1,9 @@
 // Stores a container's log attributes for `service logs --details`. They depend on the image's labels and environment,
 // which the task does not have, and only JSON logs repeat them.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { LogAttributes } from "../../../proto/gen/streams.ts";
 
 /** In the container's directory. */
@@ -13,11 +13,7 @@ export async function writeLogAttributes(dir: string, values: LogAttributes["val
   if (Object.keys(values).length > 0) await writeAtomic(join(dir, FILE), JSON.stringify(values), { sync: false });
 }
 
-export async function readLogAttributes(dir: string): Promise<LogAttributes | undefined> {
-  try {
-    return { values: JSON.parse(await readFile(join(dir, FILE), "utf8")) as LogAttributes["values"] };
-  } catch {
-    // Most containers have no attributes, and a file that a host crash left empty must not hide the log.
-    return undefined;
-  }
+export function readLogAttributes(dir: string): Promise<LogAttributes | undefined> {
+  // Most containers have no attributes, and a file that a host crash left empty must not hide the log.
+  return readJsonFile(join(dir, FILE), { bestEffort: true, decode: (values: LogAttributes["values"]) => ({ values }) });
 }

@@ -1,16 +1,16 @@
 // Sends one container's log to its collector. The shim's files are the buffer, so the container never waits. Lines that
 // are rotated away before they are sent are counted as dropped, and the collector is told how many.
 
-import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { LogReader, type NumberedLine, resumeLog } from "../../../native/index.ts";
-import { AssertionError } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import { LOG_FILE } from "../files.ts";
 import { type Collector, formatterOf } from "./collector.ts";
 import { type Connection, openConnection } from "./connection.ts";
@@ -43,13 +43,8 @@ const LINES_PER_MS = 50;
 const GATHER_MS = 50;
 const RETRY = { firstMs: 100, maxMs: 5_000 } as const;
 
-export async function readProgress(dir: string): Promise<Progress | undefined> {
-  try {
-    return JSON.parse(await readFile(join(dir, PROGRESS_FILE), "utf8")) as Progress;
-  } catch {
-    // Not written yet, or truncated by a power failure.
-    return undefined;
-  }
+export function readProgress(dir: string): Promise<Progress | undefined> {
+  return readJsonFile(join(dir, PROGRESS_FILE), { bestEffort: true });
 }
 
 export class Forwarding {
@@ -78,14 +73,16 @@ export class Forwarding {
 
   /** Resolves when the container has exited and its last line is sent, or on abort. Retries until then. */
   async run(signal: AbortSignal): Promise<void> {
-    while (!this.#progress.isDone && !signal.aborted) {
-      try {
-        await this.#attempt(signal);
-      } catch (error) {
-        if (error instanceof AssertionError) throw error;
-        await this.#backOff(error, signal);
-      }
-    }
+    const { clock, logger } = this.#deps;
+    const onRetry = (error: unknown): void => {
+      if (this.#backoff.tries === 1)
+        logger.warn("cannot send a container's log; retrying", { ...this.#names(), error: errorText(error) });
+    };
+    await retry({ clock, signal, delay: this.#backoff, onRetry }, async () => {
+      if (!this.#progress.isDone && !signal.aborted) await this.#attempt(signal);
+    }).catch((error: unknown) => {
+      if (error !== signal.reason) throw error;
+    });
   }
 
   /** Counts the unsent lines as dropped. Requires that `run` has resolved and the container has exited. */
@@ -95,14 +92,6 @@ export class Forwarding {
 
   async save(): Promise<void> {
     await writeAtomic(join(this.#dir, PROGRESS_FILE), JSON.stringify(this.#progress), { sync: false });
-  }
-
-  async #backOff(error: unknown, signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return;
-    if (this.#backoff.tries === 1)
-      this.#deps.logger.warn("cannot send a container's log; retrying", { ...this.#names(), error: errorText(error) });
-    // An abort ends the caller's loop.
-    await this.#deps.clock.sleep(this.#backoff.nextMs(), signal).catch(() => undefined);
   }
 
   async #attempt(signal: AbortSignal): Promise<void> {

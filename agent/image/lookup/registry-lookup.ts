@@ -1,6 +1,7 @@
 // Resolves a name at its registry, trying all applicable credentials within one timeout.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../proto/gen/local.ts";
@@ -40,7 +41,7 @@ const FAILURES_MAX = 1_000;
 export class RegistryLookup {
   readonly #options: RegistryLookupOptions;
   /** The latest lookup of each name, if it failed, oldest first. */
-  readonly #failures = new Map<string, { readonly error: unknown; readonly untilMs: number }>();
+  readonly #failures = new BoundedMap<string, { readonly error: unknown; readonly untilMs: number }>(FAILURES_MAX);
 
   constructor(options: RegistryLookupOptions) {
     this.#options = options;
@@ -77,7 +78,7 @@ export class RegistryLookup {
       this.#failures.delete(key);
       return found;
     } catch (error) {
-      if (!parent.aborted) this.#remember(key, error);
+      if (!parent.aborted) this.#failures.set(key, { error, untilMs: this.#options.clock.monotonicMs() + FAILURE_MS });
       throw error;
     }
   }
@@ -116,12 +117,5 @@ export class RegistryLookup {
       const logins = own === undefined ? others : [own, ...others.filter((other) => !isSameCredential(other, own))];
       return action(new RegistryAccess({ registries, reference, logins }), signal);
     });
-  }
-
-  #remember(key: string, error: unknown): void {
-    this.#failures.delete(key);
-    this.#failures.set(key, { error, untilMs: this.#options.clock.monotonicMs() + FAILURE_MS });
-    for (const oldest of this.#failures.keys().take(Math.max(0, this.#failures.size - FAILURES_MAX)))
-      this.#failures.delete(oldest);
   }
 }

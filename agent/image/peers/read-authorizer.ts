@@ -1,5 +1,6 @@
 // Checks with the leader whether another node may read an image from this one, and caches permission briefly.
 
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 
@@ -18,7 +19,7 @@ const REMEMBERED_MAX = 1_000;
 export class ReadAuthorizer {
   readonly #options: ReadAuthorizerOptions;
   /** When the leader last granted permission, by "node image", oldest first. */
-  readonly #given = new Map<string, number>();
+  readonly #given = new BoundedMap<string, number>(REMEMBERED_MAX);
 
   constructor(options: ReadAuthorizerOptions) {
     this.#options = options;
@@ -41,6 +42,5 @@ export class ReadAuthorizer {
     this.#given.delete(key);
     if (!isAllowed) throw new SwarmError("PermissionDenied", `no task on node ${nodeId} uses image ${image}`);
     this.#given.set(key, clock.monotonicMs());
-    for (const oldest of this.#given.keys()) if (this.#given.size > REMEMBERED_MAX) this.#given.delete(oldest);
   }
 }

@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 
@@ -45,7 +46,7 @@ export class Certificates {
    * Cached, because creating a context takes tens of milliseconds. Invariant: at most CONTEXTS_MAX, the oldest is
    * evicted first.
    */
-  readonly #made = new Map<string, TlsSettings>();
+  readonly #made = new BoundedMap<string, TlsSettings>(CONTEXTS_MAX);
 
   /** With `isAnonymous`, no client certificate is presented. */
   constructor(dir: string, { isAnonymous = false }: { readonly isAnonymous?: boolean } = {}) {
@@ -85,10 +86,7 @@ export class Certificates {
       .digest("hex");
     const own = { cert: pairs.map(({ cert }) => cert), key: pairs.map(({ key }) => key) };
     const settings = this.#made.get(id) ?? { id, ...make(own) };
-    this.#made.delete(id);
     this.#made.set(id, settings);
-    const [oldest] = this.#made.keys();
-    if (this.#made.size > CONTEXTS_MAX && oldest !== undefined) this.#made.delete(oldest);
     return settings;
   }
 

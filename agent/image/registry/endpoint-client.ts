@@ -2,6 +2,7 @@
 // redirects. Passwords and tokens are sent only to the endpoint's own origin.
 
 import { abortable } from "../../../proto/base/abort.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { HttpResponse } from "./response.ts";
@@ -46,7 +47,7 @@ const PINGS_MAX = 1_000;
 
 /** Caches ping results for a few minutes. Invariant: at most PINGS_MAX, the oldest is evicted first. */
 export class PingCache {
-  readonly #known = new Map<string, { readonly ping: PingResult; readonly untilMs: number }>();
+  readonly #known = new BoundedMap<string, { readonly ping: PingResult; readonly untilMs: number }>(PINGS_MAX);
 
   get({ bases, route }: Endpoint, nowMs: number): PingResult | undefined {
     const known = this.#known.get(`${bases[0].href} ${route.tls.id}`);
@@ -57,8 +58,6 @@ export class PingCache {
     const key = `${bases[0].href} ${route.tls.id}`;
     this.#known.delete(key);
     if (ping !== undefined) this.#known.set(key, { ping, untilMs: nowMs + PING_TTL_MS });
-    const [oldest] = this.#known.keys();
-    if (this.#known.size > PINGS_MAX && oldest !== undefined) this.#known.delete(oldest);
   }
 }
 

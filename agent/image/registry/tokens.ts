@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { REDIRECTS_MAX, isRedirect, locationOf, tooManyRedirects } from "./redirects.ts";
@@ -55,7 +56,10 @@ export class Tokens {
   /**
    * Keyed by a hash, so that no password is used as a key. Invariant: at most TOKENS_MAX, the oldest is evicted first.
    */
-  readonly #cached = new Map<string, { readonly value: string; readonly fromMs: number; readonly untilMs: number }>();
+  readonly #cached = new BoundedMap<
+    string,
+    { readonly value: string; readonly fromMs: number; readonly untilMs: number }
+  >(TOKENS_MAX);
   /** Token requests in flight. An image's layers all need the same token at the same time. */
   readonly #inFlight = new Map<string, Promise<void>>();
 
@@ -99,10 +103,7 @@ export class Tokens {
     const startMs = this.#clock.monotonicMs();
     const { token, lifeS } = await this.request(request, false, signal);
     const value = `Bearer ${token}`;
-    this.#cached.delete(key);
     this.#cached.set(key, { value, fromMs: startMs, untilMs: startMs + lifeS * 1000 * (1 - REST) });
-    const [oldest] = this.#cached.keys();
-    if (this.#cached.size > TOKENS_MAX && oldest !== undefined) this.#cached.delete(oldest);
     return value;
   }
 

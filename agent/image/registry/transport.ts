@@ -4,6 +4,7 @@
 import { type Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { abortable } from "../../../proto/base/abort.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { HttpResponse } from "./response.ts";
@@ -87,7 +88,7 @@ export class Transport {
   readonly #ruleFor: TransportOptions["ruleFor"];
   readonly #resolve: Resolver;
   /** Invariant: at most AGENTS_MAX, the oldest is evicted first. */
-  readonly #agents = new Map<string, Agent>();
+  readonly #agents = new BoundedMap<string, Agent>(AGENTS_MAX, (agent) => agent.destroy());
 
   constructor(options: TransportOptions) {
     this.#ruleFor = options.ruleFor;
@@ -231,11 +232,6 @@ export class Transport {
       lookup: guardedLookup(forbids ?? (() => false), resolve),
       ...(isTls ? { secureContext: tls.context, rejectUnauthorized: tls.isVerified } : {}),
     });
-    const [oldest] = this.#agents;
-    if (this.#agents.size >= AGENTS_MAX && oldest !== undefined) {
-      this.#agents.delete(oldest[0]);
-      oldest[1].destroy();
-    }
     this.#agents.set(key, agent);
     return agent;
   }

@@ -4,11 +4,11 @@
 
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { newerFileError } from "../../../proto/base/newer-file.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { writeAllDurably } from "../../../proto/base/durable.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { MetadataFile, type ImageMetadata, NO_METADATA } from "./image-metadata.ts";
 import {
   chainIds,
@@ -16,7 +16,6 @@ import {
   type ImageDocument,
   isSha256,
   parseImageDocument,
-  parseJson,
   record,
   sha256,
   strings,
@@ -136,32 +135,22 @@ export class ImageIndex {
   }
 
   async #readFile(): Promise<readonly { readonly id: string; readonly tags: readonly string[] }[]> {
-    let bytes: Uint8Array;
-    try {
-      bytes = await readFile(this.#file);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw error;
-    }
-    try {
-      const index = record(parseJson(bytes, this.#file), this.#file);
-      if (Number(index["version"]) > VERSION) throw newerFileError(this.#file);
-      if (index["version"] !== VERSION || !Array.isArray(index["images"])) {
-        throw new SwarmError("Internal", `its version is not ${VERSION}`);
-      }
-      return index["images"].map((item: unknown) => {
-        const { id, tags } = record(item, "an image");
-        if (!isSha256(id)) throw new SwarmError("Internal", "an image has no ID");
-        return { id, tags: strings(tags, "tags") };
-      });
-    } catch (error) {
-      if (isSwarmError(error, "FailedPrecondition")) throw error;
-      throw new SwarmError(
-        "FailedPrecondition",
-        `failed to read ${this.#file} (${errorText(error)}): move it away, restart, and load the images again`,
-        { cause: error },
-      );
-    }
+    const entries = await readJsonFile(this.#file, {
+      versionMax: VERSION,
+      decode: ({ images, version }) => {
+        if (version !== VERSION || !Array.isArray(images)) throw new Error(`its version is not ${VERSION}`);
+        return images.map((item: unknown) => {
+          const { id, tags } = record(item, "an image");
+          if (!isSha256(id)) throw new Error("an image has no ID");
+          return { id, tags: strings(tags, "tags") };
+        });
+      },
+      onDamaged: (cause) => {
+        const message = `failed to read ${this.#file} (${errorText(cause)}): move it away, restart, and load the images again`;
+        throw new SwarmError("FailedPrecondition", message, { cause });
+      },
+    });
+    return entries ?? [];
   }
 }
 

@@ -1,14 +1,13 @@
 // Image metadata other than tags: the original manifests, where they came from, and when each image was last used. It
 // is stored in a separate file that older releases ignore, so an image without an entry was loaded by such a release.
 
-import { readFile } from "node:fs/promises";
 import type { DurableFile } from "../../../proto/base/durable.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { newerFileError } from "../../../proto/base/newer-file.ts";
 import type { InventoryImage } from "../../../proto/gen/blobs.ts";
 import type { Descriptor } from "../content.ts";
-import { parseJson, record } from "../image-config.ts";
+import { record } from "../image-config.ts";
 
 /** One form in which an image was received or packed. The same files may have several manifests. */
 export interface ImageRoot {
@@ -61,28 +60,14 @@ export class MetadataFile {
 
   /** Returns the metadata by image ID. An unreadable file loses digests and timestamps, but no images. */
   async read(): Promise<ReadonlyMap<string, ImageMetadata>> {
-    let bytes: Uint8Array;
-    try {
-      bytes = await readFile(this.path);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Map();
-      throw error;
-    }
-    try {
-      const document = record(parseJson(bytes, this.path), this.path);
-      if (Number(document["version"]) > VERSION) throw newerFileError(this.path);
-      return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageMetadata>>));
-    } catch (error) {
-      if (isSwarmError(error, "FailedPrecondition")) throw error;
-      this.#logger.error(
-        "failed to read image metadata: images can still run, but cannot be pushed with their original digests",
-        {
-          file: this.path,
-          error: errorText(error),
-        },
-      );
-      return new Map();
-    }
+    const message =
+      "failed to read image metadata: images can still run, but cannot be pushed with their original digests";
+    const entries = await readJsonFile(this.path, {
+      versionMax: VERSION,
+      decode: ({ images }) => Object.entries(record(images, "images") as Readonly<Record<string, ImageMetadata>>),
+      onDamaged: (error) => this.#logger.error(message, { file: this.path, error: errorText(error) }),
+    });
+    return new Map(entries);
   }
 
   /** Serializes the metadata as a file to be written. */

@@ -2,6 +2,7 @@
 // manifest can pair its diff ID with any blob on the node, such as the manifest of a private image.
 
 import { createHash } from "node:crypto";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import { decompress } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Descriptor } from "../content.ts";
@@ -13,7 +14,7 @@ const REMEMBERED_MAX = 10_000;
 export class LayerCheck {
   readonly #content: ContentStore;
   /** By the digest of the blob. */
-  readonly #diffIds = new Map<string, string>();
+  readonly #diffIds = new BoundedMap<string, string>(REMEMBERED_MAX);
 
   constructor(content: ContentStore) {
     this.#content = content;
@@ -44,7 +45,6 @@ export class LayerCheck {
       hash.update(piece);
     }
     const diffId = `sha256:${hash.digest("hex")}`;
-    if (this.#diffIds.size >= REMEMBERED_MAX) this.#diffIds.clear();
     this.#diffIds.set(digest, diffId);
     return diffId;
   }

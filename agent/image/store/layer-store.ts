@@ -12,7 +12,8 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { ArchivePart } from "../archive/archive.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { digestHex, isSha256, parseJson, record } from "../image-config.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
+import { digestHex, isSha256 } from "../image-config.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 
 /** A layer's tar within a file, optionally compressed. */
@@ -224,11 +225,8 @@ export class LayerStore {
 
   async #readMetadata(name: string): Promise<LayerMetadata | undefined> {
     try {
-      const metadata = record(
-        parseJson(await readFile(join(this.#dir, name, "layer.json")), "layer.json"),
-        "layer.json",
-      );
-      const { diffId, sizeBytes, boot } = metadata as Partial<LayerMetadata>;
+      const { diffId, sizeBytes, boot } =
+        (await readJsonFile<Partial<LayerMetadata>>(join(this.#dir, name, "layer.json"))) ?? {};
       if (typeof diffId !== "string" || typeof sizeBytes !== "number")
         throw new SwarmError("Internal", "its metadata is incomplete");
       if (boot === undefined) return { diffId, sizeBytes };

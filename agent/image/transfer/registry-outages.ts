@@ -1,6 +1,7 @@
 // Tracks registries that recently failed to refresh a tag. Tasks that have a local copy skip them until a backoff
 // period has passed.
 
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
@@ -13,7 +14,7 @@ const REGISTRIES_MAX = 1_000;
 
 export class RegistryOutages {
   readonly #clock: Clock;
-  readonly #outages = new Map<string, { readonly untilMs: number; readonly pauseMs: number }>();
+  readonly #outages = new BoundedMap<string, { readonly untilMs: number; readonly pauseMs: number }>(REGISTRIES_MAX);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,7 +35,5 @@ export class RegistryOutages {
     const before = this.#outages.get(registry);
     const pauseMs = before === undefined ? FIRST_PAUSE_MS : Math.min(PAUSE_MS_MAX, 2 * before.pauseMs);
     this.#outages.set(registry, { untilMs: this.#clock.monotonicMs() + pauseMs, pauseMs });
-    const [oldest = ""] = this.#outages.keys();
-    if (this.#outages.size > REGISTRIES_MAX) this.#outages.delete(oldest);
   }
 }

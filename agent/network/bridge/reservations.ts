@@ -1,10 +1,11 @@
 // Stores each container's address and published ports in a JSON file, so that a restarted agent knows what its running
 // containers hold. The file is not synced, because containers do not survive a power failure either.
 
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
@@ -41,31 +42,9 @@ export class ReservationFile {
    * no address is assigned twice.
    */
   async read(): Promise<SavedNetwork> {
-    const empty: SavedNetwork = { subnet: undefined, subnetV6: undefined, lastOffset: 0, reserved: new Map() };
-    try {
-      const saved = JSON.parse(await readFile(join(this.#dir, FILE), "utf8")) as {
-        readonly subnet?: string;
-        /** A daemon without IPv6 on the bridge wrote neither this field nor IPv6 addresses. */
-        readonly subnetV6?: string;
-        readonly lastOffset?: number;
-        readonly reserved?: Readonly<
-          Record<string, Omit<Reserved, "ports"> & { readonly ports: readonly Partial<PortConfig>[] }>
-        >;
-      };
-      const reserved = Object.entries(saved.reserved ?? {}).map(
-        ([id, { ports, ...addresses }]) =>
-          [id, { ...addresses, ports: ports.map((port) => PortConfig.fromPartial(port)) }] as const,
-      );
-      for (const [id, { address, addressV6 = address }] of reserved)
-        if ([address, addressV6].some((text) => parseAddress(text) === undefined))
-          throw new Error(`invalid address for container ${id}`);
-      const { subnet, subnetV6, lastOffset = 0 } = saved;
-      return { subnet, subnetV6, lastOffset, reserved: new Map(reserved) };
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return empty;
+    const onDamaged = (error: unknown): void =>
       this.#logger.error("failed to read address reservations; starting with none", { error: errorText(error) });
-      return empty;
-    }
+    return (await readJsonFile(join(this.#dir, FILE), { bestEffort: true, decode, onDamaged })) ?? decode({});
   }
 
   /** Resolves once this state or a later one is written. Calls made during a write share the next write. */
@@ -92,4 +71,24 @@ export class ReservationFile {
       });
     }
   }
+}
+
+function decode(saved: {
+  readonly subnet?: string;
+  /** A daemon without IPv6 on the bridge wrote neither this field nor IPv6 addresses. */
+  readonly subnetV6?: string;
+  readonly lastOffset?: number;
+  readonly reserved?: Readonly<
+    Record<string, Omit<Reserved, "ports"> & { readonly ports: readonly Partial<PortConfig>[] }>
+  >;
+}): SavedNetwork {
+  const reserved = Object.entries(saved.reserved ?? {}).map(
+    ([id, { ports, ...addresses }]) =>
+      [id, { ...addresses, ports: ports.map((port) => PortConfig.fromPartial(port)) }] as const,
+  );
+  for (const [id, { address, addressV6 = address }] of reserved)
+    if ([address, addressV6].some((text) => parseAddress(text) === undefined))
+      throw new Error(`invalid address for container ${id}`);
+  const { subnet, subnetV6, lastOffset = 0 } = saved;
+  return { subnet, subnetV6, lastOffset, reserved: new Map(reserved) };
 }

@@ -6,6 +6,7 @@ import { closeSync } from "node:fs";
 import { Socket, isIPv6 } from "node:net";
 import { AUTHORITATIVE_ANSWER, type DecodedPacket, RECURSION_AVAILABLE, TRUNCATED_RESPONSE, decode } from "dns-packet";
 import { withDeadline } from "../../../proto/base/abort.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { RCODE } from "./answer.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -61,7 +62,7 @@ interface Upstream {
 export class Forwarder {
   readonly #options: ForwarderOptions;
   /** Least recently used first. */
-  readonly #cache = new Map<string, Cached>();
+  readonly #cache = new BoundedMap<string, Cached>(CACHE_MAX);
   readonly #inFlight = new Map<string, Promise<Buffer>>();
 
   constructor(options: ForwarderOptions) {
@@ -167,10 +168,6 @@ export class Forwarder {
     const keepMs = keepMsOf(bytes);
     if (keepMs <= 0) return;
     this.#cache.set(key, { bytes, untilMs: this.#options.clock.monotonicMs() + keepMs });
-    for (const oldest of this.#cache.keys()) {
-      if (this.#cache.size <= CACHE_MAX) break;
-      this.#cache.delete(oldest);
-    }
   }
 }
 

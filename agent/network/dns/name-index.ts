@@ -1,6 +1,7 @@
 // Indexes network table entries by name and address. Each answer is computed on demand from the few matching entries,
 // instead of recomputing all names after every change. Pure.
 
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { stripPrefixLength, fixedNames, namesOf, slotName } from "./records.ts";
 import { type NameKind, type NameRecord, type NetworkNames, findName } from "./network-names.ts";
@@ -22,7 +23,7 @@ export class NameIndex {
   readonly #services = new Groups();
   readonly #tasks = new Groups();
   readonly #tasksOf = new Groups();
-  readonly #answers = new Map<string, ReadonlyMap<string, NetworkNames>>();
+  readonly #answers = new BoundedMap<string, ReadonlyMap<string, NetworkNames>>(ANSWERS_MAX);
   #table: NetworkTable | undefined;
 
   /** `nodeId` is the local node. */
@@ -94,7 +95,6 @@ export class NameIndex {
       { ...this.#table, services: chosen(services, serviceIds), endpoints: chosen(endpoints, taskIds) },
       this.#nodeId,
     );
-    if (this.#answers.size >= ANSWERS_MAX) this.#answers.clear();
     this.#answers.set(question, names);
     return names;
   }

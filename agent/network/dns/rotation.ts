@@ -1,6 +1,7 @@
 // Round-robin counters for one container's DNS answers. Each question has its own counter, because a process that wants
 // one address queries both families, and other names in between. Pure except for the random starting values.
 
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Random } from "../../../proto/base/random.ts";
 
 /** How many questions are tracked. The least recently used is evicted. */
@@ -10,7 +11,7 @@ const FIRST_MAX = 1_000_000;
 export class AnswerRotation {
   readonly #random: Random;
   /** Least recently used first. */
-  readonly #counts = new Map<string, number>();
+  readonly #counts = new BoundedMap<string, number>(QUESTIONS_MAX);
 
   constructor(random: Random) {
     this.#random = random;
@@ -20,12 +21,7 @@ export class AnswerRotation {
   next({ name, type }: { readonly name: string; readonly type: string }): number {
     const key = `${type} ${name.toLowerCase()}`;
     const count = this.#counts.get(key) ?? this.#random.int(0, FIRST_MAX);
-    this.#counts.delete(key);
     this.#counts.set(key, count + 1);
-    for (const oldest of this.#counts.keys()) {
-      if (this.#counts.size <= QUESTIONS_MAX) break;
-      this.#counts.delete(oldest);
-    }
     return count;
   }
 }

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync } from "node:f
 import { join } from "node:path";
 import type { HeldSocket } from "../../../native/index.ts";
 import { writeAtomicBlocking } from "../../../proto/base/durable.ts";
+import { readJsonFileBlocking } from "../../../proto/base/json-file.ts";
 import { type NetworkSandbox, hasProcessExited } from "../component.ts";
 
 export interface SocketRecord {
@@ -64,13 +65,8 @@ export class SocketRecords {
   }
 
   get(containerId: string): SocketRecord | undefined {
-    const text = this.#read(`${containerId}.json`);
-    try {
-      return text === undefined ? undefined : (JSON.parse(text) as SocketRecord);
-    } catch {
-      // Only a power failure damages a record, and that closed its sockets too.
-      return undefined;
-    }
+    // Only a power failure damages a record, and that closed its sockets too.
+    return readJsonFileBlocking(join(this.#dir, `${containerId}.json`));
   }
 
   save(record: SocketRecord): void {

@@ -1,9 +1,10 @@
 // Stores records in a directory, one JSON file per ID. An unreadable file is logged and left in place.
 
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writeAtomic, writeAtomicBlocking } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { readJsonFileBlocking } from "../../../proto/base/json-file.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 
 export class Records<T extends { readonly id: string }> {
@@ -19,17 +20,13 @@ export class Records<T extends { readonly id: string }> {
     const names = existsSync(this.#dir) ? readdirSync(this.#dir).filter((name) => name.endsWith(".json")) : [];
     return names.flatMap((name) => {
       const path = join(this.#dir, name);
-      try {
-        const record = JSON.parse(readFileSync(path, "utf8")) as T;
+      const decode = (record: T): readonly T[] => {
         if (this.#path(record.id) !== path) throw new Error("record ID does not match the file name");
         return [record];
-      } catch (error) {
-        this.#logger.error("skipping a corrupt local network file", {
-          path,
-          error: errorText(error),
-        });
-        return [];
-      }
+      };
+      const onDamaged = (error: unknown): void =>
+        this.#logger.error("skipping a corrupt local network file", { path, error: errorText(error) });
+      return readJsonFileBlocking(path, { bestEffort: true, decode, onDamaged }) ?? [];
     });
   }
 

@@ -5,7 +5,7 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -67,11 +67,8 @@ export class SourceAddress {
     return isMissing ? canonicalAddress(addr) : source;
   }
 
-  #read(): Promise<string> {
-    return readFile(join(this.#options.dir, FILE), "utf8").catch((error: unknown) => {
-      if (diskErrorCode(error) === "ENOENT") return "";
-      throw error;
-    });
+  async #read(): Promise<string> {
+    return (await readFile(join(this.#options.dir, FILE), "utf8").catch(unlessMissing)) ?? "";
   }
 
   async #save(line: string): Promise<void> {

@@ -1,8 +1,8 @@
 // Fetches a task's secrets and configs from the leader, and retries while there is no leader. Nothing is cached.
 
-import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
 import type { ReadTaskFiles } from "../../exec/executor.ts";
 
@@ -24,19 +24,13 @@ export class FileSource {
    * Throws FailedPrecondition if the content is missing. Other errors are retried: a task that is denied access is
    * about to be stopped, which aborts this call.
    */
-  async fetch(taskId: string, report: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
-    for (;;) {
-      let why = "no manager is reachable";
-      try {
-        if (this.#read !== undefined) return await allOf(this.#read(taskId, signal));
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error instanceof AssertionError || isSwarmError(error, "FailedPrecondition")) throw error;
-        why = errorText(error);
-      }
-      report(`waiting for its secrets and configs: ${why}`);
-      await this.#clock.sleep(RETRY_MS, signal);
-    }
+  fetch(taskId: string, report: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
+    const retryIf = (error: unknown): boolean => !isSwarmError(error, "FailedPrecondition");
+    const onRetry = (error: unknown): void => report(`waiting for its secrets and configs: ${errorText(error)}`);
+    return retry({ clock: this.#clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => {
+      if (this.#read === undefined) throw new SwarmError("Unavailable", "no manager is reachable");
+      return allOf(this.#read(taskId, signal));
+    });
   }
 }
 

@@ -1,10 +1,10 @@
 // Records how much of a task's log has been sent to Redis, in a file next to the log. It is not synced, because a
 // starting daemon also asks Redis.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { LoggedTask } from "../../../proto/model/redis/logs.ts";
 
 const FILE = "shipped.json";
@@ -19,14 +19,11 @@ export interface Cursor {
   readonly isDone: boolean;
 }
 
-export async function readCursor(dir: string): Promise<Cursor | undefined> {
-  try {
-    const { version, ...cursor } = JSON.parse(await readFile(join(dir, FILE), "utf8")) as Cursor & { version: number };
-    return version === VERSION ? cursor : undefined;
-  } catch {
-    // Not written yet, or truncated by a power failure.
-    return undefined;
-  }
+export function readCursor(dir: string): Promise<Cursor | undefined> {
+  return readJsonFile(join(dir, FILE), {
+    bestEffort: true,
+    decode: ({ version, ...cursor }: Cursor & { version: number }) => (version === VERSION ? cursor : undefined),
+  });
 }
 
 export async function writeCursor(dir: string, cursor: Cursor): Promise<void> {

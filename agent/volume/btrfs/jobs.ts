@@ -1,9 +1,10 @@
 // The handlers of the jobs that copy, replicate and grow volumes with a size.
 
-import { AssertionError, assert } from "../../../proto/base/assert.ts";
+import { assert } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
@@ -72,25 +73,19 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
 async function replicate(sized: SizedVolumes, run: JobRun, work: ReplicateWork): Promise<never> {
   const { clock, logger, random } = sized.deps;
   const { job, signal } = run;
-  const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: Math.min(RETRY_MAX_MS, work.intervalMs), random });
-  for (;;) {
+  const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: Math.min(RETRY_MAX_MS, work.intervalMs), random });
+  const onRetry = (error: unknown, attempt: number): void => {
+    if (attempt === 1)
+      logger.warn("failed to update a replica; retrying", { volume: job.volume, error: errorText(error) });
+    run.progress({ error: errorText(error) });
+  };
+  // Only a full transfer, whose size is known, is worth a write to the cluster's store every second.
+  const progress: JobRun["progress"] = (done) => (done.totalBytes === 0 ? undefined : run.progress(done));
+  const round = async (): Promise<void> => {
     const startMs = clock.monotonicMs();
-    let restMs: number;
-    try {
-      // Only a full transfer, whose size is known, is worth a write to the cluster's store every second.
-      const progress: JobRun["progress"] = (done) => (done.totalBytes === 0 ? undefined : run.progress(done));
-      await pullReplica(sized, { ...run, progress }, work);
-      run.progress({ error: "", doneBytes: 0, totalBytes: 0 });
-      backoff.reset();
-      restMs = Math.max(REST_MS_MIN, startMs + work.intervalMs - clock.monotonicMs());
-    } catch (error) {
-      signal.throwIfAborted();
-      if (error instanceof AssertionError) throw error;
-      if (backoff.tries === 0)
-        logger.warn("failed to update a replica; retrying", { volume: job.volume, error: errorText(error) });
-      run.progress({ error: errorText(error) });
-      restMs = backoff.nextMs();
-    }
-    await clock.sleep(restMs, signal);
-  }
+    await pullReplica(sized, { ...run, progress }, work);
+    run.progress({ error: "", doneBytes: 0, totalBytes: 0 });
+    await clock.sleep(Math.max(REST_MS_MIN, startMs + work.intervalMs - clock.monotonicMs()), signal);
+  };
+  for (;;) await retry({ clock, signal, delay, onRetry }, round);
 }

@@ -1,10 +1,10 @@
 // Sends the statuses of this node's volume jobs to the leader: outcomes at once, and progress at intervals.
 
-import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { VolumeJobStatus } from "../../../proto/gen/volume-jobs.ts";
 import { JOB_REPORTS_MAX, isFinished, limitedStatus } from "../../../proto/model/volume/jobs.ts";
@@ -53,26 +53,21 @@ export class JobReports {
     const { clock, logger } = this.#options;
     // This leader may have been restored from a backup.
     for (const entry of this.#entries.values()) entry.stored = undefined;
-    for (;;) {
+    const onRetry = (error: unknown): void =>
+      logger.warn("failed to report volume jobs; retrying", { error: errorText(error) });
+    const report = async (): Promise<void> => {
       const due = await this.#untilDue(signal);
       const sent = due.map(([jobId, entry]) => ({ jobId, entry, status: entry.status }));
       const reports = sent.map(({ jobId, status }) => ({ jobId, status: limitedStatus(status) }));
-      try {
-        await leader.reportVolumeJobs({ sessionId, reports }, { signal, timeoutMs: REPLY_MS_MAX });
-      } catch (error) {
-        signal.throwIfAborted();
-        if (error instanceof AssertionError) throw error;
-        logger.warn("failed to report volume jobs; retrying", { error: errorText(error) });
-        await clock.sleep(RETRY_MS, signal);
-        continue;
-      }
+      await leader.reportVolumeJobs({ sessionId, reports }, { signal, timeoutMs: REPLY_MS_MAX });
       const nowMs = clock.monotonicMs();
       for (const { entry, status } of sent) {
         const intervalMs = (nowMs - entry.startedMs) * INTERVAL_MS.perRunMs;
         entry.stored = status;
         entry.nextMs = nowMs + Math.min(INTERVAL_MS.max, Math.max(INTERVAL_MS.min, intervalMs));
       }
-    }
+    };
+    for (;;) await retry({ clock, signal, delay: RETRY_MS, onRetry }, report);
   }
 
   async #untilDue(signal: AbortSignal): Promise<readonly (readonly [string, Entry])[]> {
@@ -83,8 +78,7 @@ export class JobReports {
       const due = unsent.filter(([, entry]) => isFinished(entry) || entry.nextMs <= nowMs);
       if (due.length > 0) return due.slice(0, JOB_REPORTS_MAX);
       const waitMs = Math.ceil(Math.min(...unsent.map(([, { nextMs }]) => nextMs)) - nowMs);
-      const cancel = unsent.length === 0 ? undefined : clock.after(waitMs, () => this.#changed.raise());
-      await this.#changed.wait(signal).finally(cancel);
+      await this.#changed.waitAtMost(clock, waitMs, signal);
     }
   }
 }

@@ -8,6 +8,7 @@ import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import { exists } from "../content.ts";
 import type { StoredVolume, VolumeBackend } from "../types.ts";
 import { type PluginReply, fieldOf } from "./client.ts";
@@ -117,17 +118,15 @@ export class PluginBackend implements VolumeBackend {
       if (this.#unmounting.has(file)) await this.#unmountNow(volume, id, signal);
       this.#unmounting.delete(file);
     };
-    for (let isFirst = true; !signal.aborted; isFirst = false) {
-      try {
-        await this.#lock.run(file, attempt).finally(onAttempt);
-        return;
-      } catch (error) {
-        const fields = { volume: volume.record.name, error: errorText(error) };
-        if (isFirst) logger.warn("failed to unmount a plugin's volume; retrying", fields);
-      }
-      // The loop's condition handles the abort.
-      await clock.sleep(UNMOUNT_RETRY_MS, signal).catch(() => undefined);
-    }
+    const onRetry = (error: unknown, count: number): void => {
+      const fields = { volume: volume.record.name, error: errorText(error) };
+      if (count === 1) logger.warn("failed to unmount a plugin's volume; retrying", fields);
+    };
+    if (signal.aborted) return;
+    const locked = (): Promise<void> => this.#lock.run(file, attempt).finally(onAttempt);
+    await retry({ clock, signal, delay: UNMOUNT_RETRY_MS, onRetry }, locked).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
   }
 
   /** An error response settles it too, because a plugin that has restarted may not know the ID. */

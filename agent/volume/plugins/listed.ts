@@ -1,10 +1,9 @@
 // The names that each plugin last listed. They are stored, so that a plugin's volume is not mistaken for a new local one
 // while the plugin is unavailable, as it is after a reboot.
 
-import { readFile } from "node:fs/promises";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 
@@ -21,12 +20,13 @@ export class ListedVolumes {
 
   /** Never rejects. The next list replaces a damaged file. */
   async load(): Promise<void> {
-    try {
-      const stored = JSON.parse(await readFile(this.#file, "utf8")) as Readonly<Record<string, readonly string[]>>;
-      for (const [driver, names] of Object.entries(stored)) this.#names.set(driver, new Set(names));
-    } catch (error) {
-      if (diskErrorCode(error) !== "ENOENT") this.#warn("failed to read the names of plugin volumes", error);
-    }
+    await readJsonFile(this.#file, {
+      bestEffort: true,
+      decode: (stored: Readonly<Record<string, readonly string[]>>) => {
+        for (const [driver, names] of Object.entries(stored)) this.#names.set(driver, new Set(names));
+      },
+      onDamaged: (error) => this.#warn("failed to read the names of plugin volumes", error),
+    });
   }
 
   of(driver: string): readonly string[] {

@@ -4,8 +4,9 @@ import type { Duplex } from "node:stream";
 import { assert } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type { CopyWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies, VolumeStaging } from "../types.ts";
 import { rsyncPath } from "./command.ts";
@@ -52,21 +53,11 @@ async function copy({ clock, random, volumes }: CopyDeps, run: JobRun): Promise<
       pipe.destroy();
     }
   };
-  const pass = async (): Promise<void> => {
-    const backoff = new Backoff({ ...RETRY_MS, random });
-    for (;;) {
-      try {
-        await attempt();
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        const isTransient = isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled");
-        if (!isTransient || backoff.tries >= RETRIES_MAX[work.final ? "final" : "precopy"]) throw error;
-        run.progress({ error: error.message });
-        await clock.sleep(backoff.nextMs(), signal);
-      }
-    }
-  };
+  const delay = new Backoff({ ...RETRY_MS, random });
+  const attemptsMax = 1 + RETRIES_MAX[work.final ? "final" : "precopy"];
+  const retryIf = (error: unknown): boolean => isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled");
+  const onRetry = (error: unknown): void => run.progress({ error: errorText(error) });
+  const pass = (): Promise<void> => retry({ clock, signal, delay, attemptsMax, retryIf, onRetry }, attempt);
   await (work.final ? pass() : precopy(clock, pass));
   return { doneBytes, totalBytes: doneBytes };
 }

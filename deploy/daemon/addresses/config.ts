@@ -1,9 +1,10 @@
 // Stores the node's configured addresses in a small JSON file, which is replaced atomically.
 
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { readJsonFile } from "../../../proto/base/json-file.ts";
 
 export interface NodeAddresses {
   /** This and advertiseAddr are host:port. */
@@ -23,22 +24,21 @@ const FILE = "addresses.json";
 /** Returns null if this node is not in a cluster. Throws FailedPrecondition if the file is unreadable or invalid. */
 export async function readAddresses(dir: string): Promise<NodeAddresses | null> {
   const path = join(dir, FILE);
-  try {
-    const parsed = JSON.parse(await readFile(path, "utf8")) as Partial<NodeAddresses>;
+  const addresses = await readJsonFile(path, {
+    bestEffort: true,
     // Older versions did not write dataPathAddr.
-    const { listenAddr, advertiseAddr, dataPathAddr = "", askedAddr } = parsed;
-    if (typeof listenAddr !== "string" || typeof advertiseAddr !== "string") throw new Error("a field is missing");
-    if (typeof dataPathAddr !== "string") throw new Error("the data path address is not a string");
-    const known = { listenAddr, advertiseAddr, dataPathAddr };
-    return typeof askedAddr === "string" ? { ...known, askedAddr } : known;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw new SwarmError(
-      "FailedPrecondition",
-      `${path} cannot be used (${errorText(error)}); restore it, or run \`tsswarm swarm leave --force\` and join again`,
-      { cause: error },
-    );
-  }
+    decode: ({ listenAddr, advertiseAddr, dataPathAddr = "", askedAddr }) => {
+      if (typeof listenAddr !== "string" || typeof advertiseAddr !== "string") throw new Error("a field is missing");
+      if (typeof dataPathAddr !== "string") throw new Error("the data path address is not a string");
+      const known = { listenAddr, advertiseAddr, dataPathAddr };
+      return typeof askedAddr === "string" ? { ...known, askedAddr } : known;
+    },
+    onDamaged: (cause) => {
+      const message = `${path} cannot be used (${errorText(cause)}); restore it, or run \`tsswarm swarm leave --force\` and join again`;
+      throw new SwarmError("FailedPrecondition", message, { cause });
+    },
+  });
+  return addresses ?? null;
 }
 
 export async function writeAddresses(dir: string, addresses: NodeAddresses): Promise<void> {

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { KeyWrapper } from "../../../agent/index.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { diskErrorCode, unlessMissing } from "../../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
@@ -96,8 +96,5 @@ function lockFile(stateDir: string): LockFile {
 }
 
 function readText(path: string): Promise<string | undefined> {
-  return readFile(path, "utf8").catch((error: unknown) => {
-    if (diskErrorCode(error) === "ENOENT") return undefined;
-    throw error;
-  });
+  return readFile(path, "utf8").catch(unlessMissing);
 }

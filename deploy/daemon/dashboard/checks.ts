@@ -6,6 +6,7 @@ import { createServer } from "node:net";
 import { createSecureContext } from "node:tls";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type { Certificate } from "../../dashboard/team/messages.ts";
 import { checkKeyPair, readPem } from "../http/listeners/tls.ts";
 import type { ListenAddr } from "../addresses/listen-addr.ts";
@@ -31,16 +32,14 @@ export async function readCertificate(files: NonNullable<DashboardOptions["files
 
 /** Throws FailedPrecondition. */
 export async function checkPort(addr: ListenAddr, clock: Clock, signal: AbortSignal): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
+  await retry({ clock, signal, delay: PORT_RETRY_MS, attemptsMax: PORT_ATTEMPTS }, async () => {
     const server = createServer((socket) => socket.destroy());
     try {
       await once(server.listen(addr), "listening");
       await once(server.close(), "close");
-      return;
     } catch (cause) {
       const message = `failed to listen for the dashboard: ${errorText(cause)}; choose another --dashboard-addr`;
-      if (attempt === PORT_ATTEMPTS) throw new SwarmError("FailedPrecondition", message, { cause });
+      throw new SwarmError("FailedPrecondition", message, { cause });
     }
-    await clock.sleep(PORT_RETRY_MS, signal);
-  }
+  });
 }

@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
 
@@ -47,10 +47,7 @@ export async function raiseStateLevel(stateDir: string, needsLevel: number): Pro
 
 /** Returns undefined if the file is missing or a crash left it empty. */
 async function read(path: string): Promise<StateLevel | undefined> {
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
-    if (diskErrorCode(error) === "ENOENT") return "";
-    throw error;
-  });
+  const text = (await readFile(path, "utf8").catch(unlessMissing)) ?? "";
   const found = /^\{"needsLevel":(\d{1,4}),"writtenBy":"([\w.+-]{1,64})"/.exec(text);
   return found === null ? undefined : { needsLevel: Number(found[1]), writtenBy: found[2] ?? "" };
 }

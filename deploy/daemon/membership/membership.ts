@@ -181,7 +181,6 @@ export class Membership {
     const { clock, logger, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     for (;;) {
-      let retryMs: number | undefined;
       try {
         this.#problem = await this.#exclusively(() => this.#reconcileRole(signal));
       } catch (error) {
@@ -191,13 +190,7 @@ export class Membership {
         logger.warn("this node cannot become a manager yet; retrying", { error: errorText(error) });
       }
       if (this.#problem === "") backoff.reset();
-      else retryMs = backoff.nextMs();
-      const cancel = retryMs === undefined ? undefined : clock.after(retryMs, () => this.#roleChanged.raise());
-      try {
-        await this.#roleChanged.wait(signal);
-      } finally {
-        cancel?.();
-      }
+      await this.#roleChanged.waitAtMost(clock, this.#problem === "" ? undefined : backoff.nextMs(), signal);
     }
   }
 

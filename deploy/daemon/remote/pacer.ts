@@ -1,5 +1,6 @@
 // Limits the rate of events for each key. After a burst, events wait for their turn, and fail if that is too far away.
 
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 
 export interface Rate {
@@ -15,7 +16,7 @@ export class Pacer {
   readonly #clock: Clock;
   readonly #rate: Rate;
   /** When each key's events so far would have ended at the steady rate. Least recently used first. */
-  readonly #busyUntilMs = new Map<string, number>();
+  readonly #busyUntilMs = new BoundedMap<string, number>(KEYS_MAX);
 
   constructor(clock: Clock, rate: Rate) {
     this.#clock = clock;
@@ -29,10 +30,7 @@ export class Pacer {
     const untilMs = Math.max(nowMs, this.#busyUntilMs.get(key) ?? nowMs) + intervalMs;
     const waitMs = untilMs - nowMs - this.#rate.burst * intervalMs;
     if (waitMs > WAIT_MS_MAX) return false;
-    this.#busyUntilMs.delete(key);
     this.#busyUntilMs.set(key, untilMs);
-    const [oldest = key] = this.#busyUntilMs.keys();
-    if (this.#busyUntilMs.size > KEYS_MAX) this.#busyUntilMs.delete(oldest);
     if (waitMs > 0) await this.#clock.sleep(waitMs, signal);
     return true;
   }

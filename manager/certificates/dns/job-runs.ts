@@ -70,16 +70,12 @@ export class DnsJobRuns {
         { kind: "transient" },
       );
     const wake = new Notifier();
-    const timeout = new AbortController();
+    const untilMs = clock.monotonicMs() + DNS_LIMITS_MS.job;
     const unsubscribe = store.subscribe(() => wake.raise());
-    const cancel = clock.after(DNS_LIMITS_MS.job, () => {
-      timeout.abort();
-      wake.raise();
-    });
     try {
       wake.raise();
       for (;;) {
-        await wake.wait(signal);
+        await wake.waitAtMost(clock, Math.ceil(untilMs - clock.monotonicMs()), signal);
         check?.();
         const tasks = store.view().tasks.byService(run.serviceId);
         const statuses = tasks.filter((task) => task.jobIteration === run.iteration).map(({ status }) => status);
@@ -88,7 +84,7 @@ export class DnsJobRuns {
         if (failure !== undefined)
           throw failed(failure.error, failure.state === TaskState.FAILED ? "service logs" : "service ps");
         if (serviceOf(store.view(), run) === undefined) throw failed("its service was changed", "service ps");
-        if (!timeout.signal.aborted) continue;
+        if (clock.monotonicMs() < untilMs) continue;
         const limit = `within ${DNS_LIMITS_MS.job / 60_000} minutes`;
         const reason = statuses[0]?.error || statuses[0]?.message || "it has no task";
         throw statuses.some(({ state }) => state === TaskState.RUNNING)
@@ -97,7 +93,6 @@ export class DnsJobRuns {
       }
     } finally {
       unsubscribe();
-      cancel();
     }
   }
 }

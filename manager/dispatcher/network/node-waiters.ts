@@ -18,11 +18,9 @@ export class NodeWaiters {
     const notice = new Notifier();
     const notices = this.#waiting.get(nodeId) ?? new Set();
     this.#waiting.set(nodeId, notices.add(notice));
-    const cancel = maxMs === undefined ? undefined : this.#clock.after(maxMs, () => notice.raise());
     try {
-      await notice.wait(signal);
+      await notice.waitAtMost(this.#clock, maxMs, signal);
     } finally {
-      cancel?.();
       notices.delete(notice);
       if (notices.size === 0) this.#waiting.delete(nodeId);
     }

@@ -4,6 +4,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Notifier } from "../../../proto/base/notifier.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import {
   VolumeJob,
   type VolumeJobReport,
@@ -45,15 +46,11 @@ export async function failOrphanedJobs(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    const view = store.view();
-    const orphans = view.volumeJobs.all().filter((job) => removedNodeOf(view, job) !== undefined);
-    try {
-      await writer.write(orphans.map(({ id }) => failOrphan(id)));
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      await clock.sleep(RETRY_MS, signal);
-      continue;
-    }
+    await retry({ clock, signal, delay: RETRY_MS, retryIf: isSwarmError }, () => {
+      const view = store.view();
+      const orphans = view.volumeJobs.all().filter((job) => removedNodeOf(view, job) !== undefined);
+      return writer.write(orphans.map(({ id }) => failOrphan(id)));
+    });
     await due.wait(signal);
   }
 }

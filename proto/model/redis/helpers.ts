@@ -5,6 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import { isSwarmError } from "../../base/errors.ts";
 import { Notifier } from "../../base/notifier.ts";
 import type { Random } from "../../base/random.ts";
+import { retry } from "../../base/retry.ts";
 import type { RecordSink, StoredRedisRecord, Series } from "./sink.ts";
 
 export interface RedisWriter {
@@ -38,21 +39,12 @@ export async function newestRecord(
 }
 
 /** Waits until the cluster has a Redis, then retries `action` until it succeeds. The sink logs its own errors. */
-export async function retryWithRedis<T>(
-  writer: RedisWriter,
-  action: () => Promise<T>,
-  signal: AbortSignal,
-): Promise<T> {
-  const backoff = new Backoff({ ...RETRY, random: writer.random });
-  for (;;) {
+export function retryWithRedis<T>(writer: RedisWriter, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  const delay = new Backoff({ ...RETRY, random: writer.random });
+  return retry({ clock: writer.clock, signal, delay, retryIf: isSwarmError }, async () => {
     await waitForRedis(writer.redis, signal);
-    try {
-      return await action();
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-    }
-    await writer.clock.sleep(backoff.nextMs(), signal);
-  }
+    return action();
+  });
 }
 
 async function waitForRedis(redis: RecordSink, signal: AbortSignal): Promise<void> {

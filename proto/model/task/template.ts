@@ -1,6 +1,7 @@
 // Templates in a service's environment, hostname and mounts, with Docker's field names. Managers validate them and
 // nodes render them.
 
+import { BoundedMap } from "../../base/bounded-map.ts";
 import { cached } from "../../base/cached.ts";
 import { SwarmError, unlessInvalid } from "../../base/errors.ts";
 import { type Template, compileFileTemplateText } from "../../base/template.ts";
@@ -68,13 +69,12 @@ export function isWithin(field: string, parent: string): boolean {
 }
 
 /** The scheduler reads the same few templates for every task. */
-const compiled = new Map<string, Template>();
 const COMPILED_MAX = 256;
+const compiled = new BoundedMap<string, Template>(COMPILED_MAX);
 const COMPILED_LENGTH_MAX = 4_096;
 
 function compile(text: string): Template {
   if (text.length > COMPILED_LENGTH_MAX) return compileFileTemplateText(text, {});
-  if (compiled.size > COMPILED_MAX) compiled.clear();
   return cached(compiled, text, () => compileFileTemplateText(text, {}));
 }
 

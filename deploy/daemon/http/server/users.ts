@@ -5,6 +5,7 @@ import { execFile } from "node:child_process";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
+import { BoundedMap } from "../../../../proto/base/bounded-map.ts";
 import { peerUser } from "../../../../native/index.ts";
 import { sanitizeUserName } from "../../../../proto/rpc/caller.ts";
 
@@ -12,7 +13,7 @@ const LOOKUP_MS = 2_000;
 const NAMES_MAX = 1_024;
 
 export class Users {
-  readonly #names = new Map<number, Promise<string>>();
+  readonly #names = new BoundedMap<number, Promise<string>>(NAMES_MAX);
 
   /** Returns a name such as "root", "alice", "alice (as root)" or "deployer (certificate)". Never rejects. */
   at(socket: Socket): Promise<string> {
@@ -31,7 +32,6 @@ export class Users {
 
   /** Uses getent, which also resolves users from a directory service. */
   #nameOf(uid: number): Promise<string> {
-    if (this.#names.size >= NAMES_MAX) this.#names.clear();
     const name =
       this.#names.get(uid) ??
       promisify(execFile)("getent", ["passwd", String(uid)], { timeout: LOOKUP_MS }).then(

@@ -3,6 +3,7 @@
 import { childSignal } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { retry } from "../../../../proto/base/retry.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
@@ -58,22 +59,14 @@ export async function inTurn<T>(work: Maintenance, step: Step<T>): Promise<T> {
 }
 
 /** For a step that deletes files. A restore that begins interrupts it, and it is repeated afterwards. */
-export async function exclusively<T>(
-  work: Maintenance,
-  step: Step<T>,
-  whyWait: typeof whyRead = whyNeeded,
-): Promise<T> {
+export function exclusively<T>(work: Maintenance, step: Step<T>, whyWait: typeof whyRead = whyNeeded): Promise<T> {
   const { clock, signal, waitMs } = work;
   const untilMs = clock.monotonicMs() + waitMs;
-  for (;;) {
-    try {
-      return await inTurn(work, (repository) => untilRestore(work, whyWait, (until) => step(repository, until)));
-    } catch (error) {
-      if (!isRepositoryBusy(error) || clock.monotonicMs() >= untilMs) throw error;
-      work.onWaiting?.(errorText(error));
-    }
-    await clock.sleep(RETRY_MS, signal);
-  }
+  const retryIf = (error: unknown): boolean => isRepositoryBusy(error) && clock.monotonicMs() < untilMs;
+  const onRetry = (error: unknown): void => work.onWaiting?.(errorText(error));
+  return retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () =>
+    inTurn(work, (repository) => untilRestore(work, whyWait, (until) => step(repository, until))),
+  );
 }
 
 function busyError(reason: string): SwarmError {
