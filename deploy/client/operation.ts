@@ -21,6 +21,6 @@ export interface Warning {
 /** Receives an operation's progress in order. */
 export type OnProgress<Event extends { readonly kind: string } = never> = (event: Event | Warning) => void;
 
-export function reportWarnings(onProgress: OnProgress, messages: readonly string[]): void {
+export function reportWarnings(onProgress: OnProgress, messages: Iterable<string>): void {
   for (const message of messages) onProgress({ kind: "warning", message });
 }

@@ -3,6 +3,8 @@
 
 /** The reasons of errors, each with the names of its fields. */
 interface ErrorReasons {
+  /** A deploy or removal of a stack has ended without success. */
+  "deployment-failed": "stack";
   /** The server's release does not have the call. */
   unimplemented: never;
 }

@@ -3,7 +3,7 @@
 import { accessSync, constants, existsSync, lstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { errorText, isSwarmError, invalid } from "../../../proto/base/errors.ts";
-import type { BuildJob } from "../../../proto/model/image/build-job.ts";
+import { type BuildJob, splitCommas } from "../../../proto/model/image/build-job.ts";
 import { type Context, print } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { pushImage } from "../image/push.ts";
@@ -11,7 +11,7 @@ import { envOf, labelsOf } from "../options.ts";
 import type { BuildFlags } from "./options.ts";
 import { progressMode } from "./progress/display.ts";
 import { solve } from "./solve.ts";
-import { type Output, outputOf, splitCommas, readSecret } from "./values.ts";
+import { type Output, outputOf, readSecret } from "./values.ts";
 
 export async function build(context: Context, path: string, flags: BuildFlags): Promise<void> {
   try {

@@ -2,12 +2,12 @@
 
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
-import type { BuildJob } from "../../../proto/model/image/build-job.ts";
+import { type BuildJob, splitCommas } from "../../../proto/model/image/build-job.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { asObject, configPath, readConfig } from "../../docker/credentials/config-file.ts";
 import { extraHost } from "../container/flags/networks.ts";
 import { type Context, warn } from "../context.ts";
-import { type Output, cacheOptions, splitCommas } from "./values.ts";
+import { type Output, cacheOptions } from "./values.ts";
 
 type Texts = Record<string, string>;
 

@@ -15,7 +15,7 @@ import type { Context } from "../context.ts";
 import { IS_WINDOWS } from "../host-files.ts";
 import { labelsOf } from "../options.ts";
 import { bytesOf, requireProvided } from "./session.ts";
-import { splitCommas } from "./values.ts";
+import { splitCommas } from "../../../proto/model/image/build-job.ts";
 
 /** On Windows, an agent listens on a named pipe. */
 const PIPES = "\\\\.\\pipe\\";

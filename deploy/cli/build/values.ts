@@ -6,6 +6,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import type { TypedOption } from "../../../proto/gen/buildkit.ts";
 import type { Context } from "../context.ts";
 import { readBounded } from "../../client/small-files.ts";
+import { splitCommas } from "../../../proto/model/image/build-job.ts";
 
 export type Output =
   | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes: boolean }
@@ -74,9 +75,4 @@ export function outputOf([text, ...more]: readonly string[] = []): Output {
       `--output ${text} is not supported: use local, tar, image, registry or cacheonly, or \`tsswarm save\` to write an image to a file`,
     );
   return { kind: "image", tags: splitCommas([name]), pushes: type === "registry" || push === "true" };
-}
-
-/** Flattens the values of a repeated or comma-separated flag. */
-export function splitCommas(given: readonly string[] = []): readonly string[] {
-  return given.flatMap((text) => text.split(",")).filter((text) => text !== "");
 }

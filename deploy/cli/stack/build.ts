@@ -9,21 +9,15 @@ import { IMAGE } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
-import { consentedBuilds } from "./build-consent.ts";
-import type { DeployFlags } from "./deploy-options.ts";
 
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
   context: Context,
-  { builds, stack }: { readonly stack: string; readonly builds: readonly ServiceBuild[] },
-  flags: DeployFlags,
+  builds: readonly ServiceBuild[],
+  { stack, plan = false, quiet = false }: { readonly stack: string; readonly plan?: boolean; readonly quiet?: boolean },
 ): Promise<ReadonlyMap<string, Pinned>> {
   const { signal } = context;
-  const { quiet = false, plan = false } = flags;
-  const consented = consentedBuilds(context, builds, flags);
-  // Without a digest, the services of a skipped build keep their current image.
-  const built = new Map<string, Pinned>(builds.map(({ image }) => [image, { digest: "", platforms: [] }]));
-  if (consented.length === 0) return built;
+  const built = new Map<string, Pinned>();
   const mode = progressMode(context, { quiet });
   const local = await context.local();
   const info = await local.info({}, { signal });
@@ -32,7 +26,7 @@ export async function buildImages(
       "FailedPrecondition",
       'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"',
     );
-  for (const { service, image: name, job } of consented) {
+  for (const { service, image: name, job } of builds) {
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
     const { imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output: IMAGE }).catch(
       (error: unknown) => {

@@ -5,8 +5,8 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
-import { BUILD_PRIVILEGES, addConsentOptions } from "./consent.ts";
-import type { DeployFlags } from "./deploy-options.ts";
+import { BUILD_PRIVILEGES } from "../../client/operations/stack/consent.ts";
+import type { DeployFlags } from "./deploy.ts";
 import { addFileOptions } from "./files.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
@@ -35,7 +35,7 @@ export function addDeploy(noun: Command, context: Context): void {
 function addPlanOptions(command: Command): Command {
   const resolveHelp =
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
-  return addConsentOptions(addFileOptions(command), [...ALLOWANCES, ...BUILD_PRIVILEGES])
+  return addFileOptions(command, [...ALLOWANCES, ...BUILD_PRIVILEGES])
     .option("--build", "Build the images of services that have a build section before deploying")
     .option("--prune", "Prune services that are no longer referenced")
     .option("--resolve-image <string>", resolveHelp, resolveModeOf, "always")

@@ -42,7 +42,7 @@ export async function listStackTasks(context: Context, stack: string, options: T
   await printTasks(context, tasks, options);
 }
 
-export function servicesOf(
+function servicesOf(
   context: Context,
   stack: string,
   filter?: readonly string[],

@@ -52,7 +52,7 @@ export function addStack(command: Command, context: Context): void {
     .option("-d, --detach", "Do not wait for stack removal")
     .argument("<stack...>")
     .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
-      (await import("./stop.ts")).removeStacks(context, stacks, options),
+      (await import("./progress.ts")).remove(context, stacks, options.detach),
     );
 
   command
@@ -61,7 +61,7 @@ export function addStack(command: Command, context: Context): void {
     .option("-q, --quiet", "Suppress progress output")
     .argument("<stack>")
     .action(async (stack: string, options: { quiet?: boolean }) =>
-      (await import("./follow.ts")).followDeployment(context, { stack, requestId: "" }, options),
+      (await import("./progress.ts")).wait(context, stack, options.quiet),
     );
 
   command
@@ -70,6 +70,6 @@ export function addStack(command: Command, context: Context): void {
     .option("-d, --detach", "Do not wait for the rollback")
     .argument("<stack>")
     .action(async (stack: string, options: { detach?: boolean }) =>
-      (await import("./stop.ts")).cancelDeploy(context, stack, options),
+      (await import("./progress.ts")).cancel(context, stack, options.detach),
     );
 }

@@ -10,7 +10,7 @@ import { type Context, print } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
 import { collect } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
-import { linesOf } from "../text.ts";
+import { linesOf } from "../../client/small-files.ts";
 import type { RedisOptions } from "./redis.ts";
 
 export interface WebhookOptions {

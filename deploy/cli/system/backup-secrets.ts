@@ -12,7 +12,7 @@ import { URL_LOST } from "../../../proto/model/monitoring/webhook.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
-import { linesOf } from "../text.ts";
+import { linesOf } from "../../client/small-files.ts";
 
 const PASSPHRASE = { what: "passphrase", bytesMax: 65_536 };
 

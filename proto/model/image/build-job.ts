@@ -39,3 +39,8 @@ export interface BuildJob {
 export function isRemoteContext(context: string): boolean {
   return /^(?:[a-z][a-z+-]*:\/\/|[\w.-]+@[\w.-]+:)/i.test(context);
 }
+
+/** Flattens the values of a repeated or comma-separated flag. */
+export function splitCommas(given: readonly string[] = []): readonly string[] {
+  return given.flatMap((text) => text.split(",")).filter((text) => text !== "");
+}

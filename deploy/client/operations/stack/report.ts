@@ -1,25 +1,32 @@
-// Formats a deployment for the terminal: the action on each object in Docker's wording, service progress, and the
-// result. Pure.
+// Describes a deployment in lines of text: its plan, the action on each object in Docker's wording, and progress. Pure.
 
-import type { Deployment, DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.ts";
-import {
-  Action,
-  DeploymentState,
-  StepKind,
-  StepState,
-  isRemoval,
-  stepTitle,
-} from "../../../../proto/model/service/stack.ts";
+import type { DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.ts";
+import { Action, StepKind, StepState, isRemoval, stepTitle } from "../../../../proto/model/service/stack.ts";
+import type { StackEvent } from "./wait.ts";
+import { progressLines as routeLines } from "../service/progress/lines.ts";
+
+/** With `quiet`, only the actions on objects have lines. */
+export function progressLines(
+  event: StackEvent,
+  { quiet = false }: { readonly quiet?: boolean } = {},
+): readonly string[] {
+  if (event.kind === "step-planned") return actionLines(event.step);
+  if (event.kind === "step") return stepLines(event.step, { before: event.before, quiet });
+  if (quiet || event.kind === "accepted") return [];
+  if (event.kind === "rolling-back") return [`Failed: ${event.deployment.reason}`];
+  if (event.kind === "deployed") return [`Stack ${event.name} is ${event.changed ? "deployed" : "up to date"}`];
+  return routeLines(event);
+}
 
 /** Describes the step's action. Returns nothing for an unchanged object. */
-export function actionLines(step: DeploymentStep): readonly string[] {
+function actionLines(step: DeploymentStep): readonly string[] {
   if (step.action === Action.KEEP) return [];
   if (step.action === Action.UPDATE) return [`Updating ${stepTitle(step)} (id: ${step.objectId})`];
   return [`${isRemoval(step) ? "Removing" : "Creating"} ${stepTitle(step)}`];
 }
 
 /** The lines to print for a step whose previous state was `before`. */
-export function stepLines(
+function stepLines(
   step: DeploymentStep,
   { before, quiet }: { readonly before: DeploymentStep | undefined; readonly quiet: boolean },
 ): readonly string[] {
@@ -36,13 +43,6 @@ export function stepLines(
   const hasChanged = message !== "" && (message !== before?.message || state !== was) && state !== StepState.FAILED;
   if (hasChanged && !quiet && step.kind === StepKind.SERVICE) lines.push(`  ${step.name}: ${message}`);
   return lines;
-}
-
-/** The error message for a deployment that failed. */
-export function failureText({ isRemoval: removes, reason, stack, state }: Deployment): string {
-  if (removes) return `Failed to remove some resources from stack: ${stack}\n${reason}`;
-  const outcome = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
-  return `stack ${stack} ${outcome}: ${reason}`;
 }
 
 const SIGNS: Readonly<Record<Action, string>> = {

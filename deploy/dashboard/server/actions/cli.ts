@@ -10,7 +10,7 @@ import type { Context, PageContext } from "../../../cli/context.ts";
 import { addNode } from "../../../cli/node/node.ts";
 import { addService } from "../../../cli/service/service.ts";
 import { addStack } from "../../../cli/stack/stack.ts";
-import { linesOf } from "../../../cli/text.ts";
+import { linesOf } from "../../../client/small-files.ts";
 import { UsageError } from "../../../cli/usage.ts";
 import { type CliCommand, argumentsOf } from "./command.ts";
 

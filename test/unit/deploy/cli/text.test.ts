@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "node:test";
-import { linesOf } from "../../../../deploy/cli/text.ts";
+import { linesOf } from "../../../../deploy/client/small-files.ts";
 
 const CLEAN = ["A=Grüße", "B=2", ""];
 const TEXT = CLEAN.join("\n");

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import { readInput } from "../../../../../deploy/client/small-files.ts";
-import { diskFiles } from "../../../../../deploy/cli/stack/disk.ts";
+import { diskFiles } from "../../../../../deploy/client/operations/stack/disk.ts";
 import { printedWeb, web } from "./support/project.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "tsswarm-compose-"));

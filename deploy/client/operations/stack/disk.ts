@@ -2,13 +2,12 @@
 // UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
 
 import { existsSync, statSync } from "node:fs";
-import { asUtf8 } from "../../../proto/base/text-file.ts";
-import type { Files } from "../../docker/compose/read-context.ts";
-import { readBounded } from "../../client/small-files.ts";
-import { linesOf } from "../text.ts";
+import { asUtf8 } from "../../../../proto/base/text-file.ts";
+import type { Files } from "../../../docker/compose/read-context.ts";
+import { linesOf, readBounded } from "../../small-files.ts";
 
-export function diskFiles(stdin?: Buffer): Files {
-  const known = new Map<string, Buffer | undefined>([["-", stdin]]);
+export function diskFiles(stdin?: Uint8Array): Files {
+  const known = new Map<string, Buffer | undefined>([["-", stdin && Buffer.from(stdin)]]);
   const bytes = (path: string): Buffer => {
     const content = known.get(path) ?? readBounded(path);
     known.set(path, content);

@@ -2,10 +2,9 @@
 // privileged build without `--allow`, and a deploy objects to it.
 
 import { isAbsolute, join } from "node:path";
-import { type BuildJob, isRemoteContext } from "../../../proto/model/image/build-job.ts";
-import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
-import { splitCommas } from "../build/values.ts";
-import { type Context, warn } from "../context.ts";
+import { type BuildJob, isRemoteContext, splitCommas } from "../../../../proto/model/image/build-job.ts";
+import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
+import type { OnProgress } from "../../operation.ts";
 import { BUILD_PRIVILEGES, type BuildPrivilege, type ConsentOptions, objectionOf } from "./consent.ts";
 
 /** Any other network gives access to the host or to running containers. */
@@ -13,12 +12,12 @@ const PLAIN_NETWORKS: readonly string[] = ["", "default", "bridge", "none"];
 
 /** Returns the builds to run. Throws FailedPrecondition under the strict check. */
 export function consentedBuilds(
-  context: Context,
   builds: readonly ServiceBuild[],
-  flags: ConsentOptions & { readonly plan?: boolean },
+  options: ConsentOptions & { readonly plan: boolean },
+  onProgress: OnProgress,
 ): readonly ServiceBuild[] {
-  const { allow = [], plan = false } = flags;
-  const object = objectionOf(context, flags);
+  const { allow = [], plan } = options;
+  const object = objectionOf(options, onProgress);
   /** By the context that refers to a skipped image, the privileges that it lacks. */
   const skipped = new Map<string, readonly BuildPrivilege[]>();
   return builds.filter(({ image, job, service }) => {
@@ -30,10 +29,10 @@ export function consentedBuilds(
       object("build-privileges", `the build of service ${service} is privileged: if that is intended, add ${flag}`);
       return true;
     }
-    warn(
-      context,
-      `WARNING: skipped the build of service ${service}, which needs ${flag}: changes to its image are not shown`,
-    );
+    onProgress({
+      kind: "warning",
+      message: `WARNING: skipped the build of service ${service}, which needs ${flag}: changes to its image are not shown`,
+    });
     skipped.set(`docker-image://${image}`, missing);
     return false;
   });

@@ -3,8 +3,8 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, isAbsolute, relative, resolve, sep } from "node:path";
-import { sanitizeLine } from "../../../proto/base/sanitize.ts";
-import type { Files } from "../../docker/compose/read-context.ts";
+import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
+import type { Files } from "../../../docker/compose/read-context.ts";
 import { type Consent, type Objection, READ_PREFIX } from "./consent.ts";
 
 export interface ProjectPathsOptions {

@@ -1,0 +1,54 @@
+// Prints the progress of a deployment, and runs the commands that do no more than that: `stack rm`, `wait` and `cancel`.
+
+import { errorText, hasReason } from "../../../proto/base/errors.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
+import type { OnProgress } from "../../client/operation.ts";
+import type { ImageKept } from "../../client/operations/service/images.ts";
+import { progressLines } from "../../client/operations/stack/report.ts";
+import { cancelDeploy, removeStack } from "../../client/operations/stack/stop.ts";
+import { type StackEvent, waitForStack } from "../../client/operations/stack/wait.ts";
+import { type Context, print, warn } from "../context.ts";
+import { forEachRef } from "../refs.ts";
+import { showProgress } from "../service/progress.ts";
+
+/** If the deployment fails, prints the reason and sets the exit status. */
+export async function showDeployment(
+  context: Context,
+  operation: (onProgress: OnProgress<StackEvent | ImageKept>) => Promise<unknown>,
+  quiet = false,
+): Promise<void> {
+  try {
+    await showProgress(context, { quiet }, (show) =>
+      operation((event) => {
+        if (event.kind === "warning" || event.kind === "image-kept" || event.kind === "routing") show(event);
+        else
+          for (const line of progressLines(event, { quiet }))
+            print(context, sanitizeText(withBackupAges(line, context.now())));
+      }),
+    );
+  } catch (error) {
+    if (!hasReason(error, "deployment-failed")) throw error;
+    warn(context, errorText(error));
+    context.exit(1);
+  }
+}
+
+export async function remove(context: Context, names: readonly string[], detach = false): Promise<void> {
+  // An unknown context is not an error of one stack.
+  await context.control();
+  await forEachRef(context, names, (name) =>
+    showDeployment(context, (on) => removeStack(context, { name, detach }, on)),
+  );
+}
+
+export function wait(context: Context, name: string, quiet = false): Promise<void> {
+  return showDeployment(context, (on) => waitForStack(context, { name }, on), quiet);
+}
+
+export async function cancel(context: Context, name: string, detach = false): Promise<void> {
+  await showDeployment(context, async (on) => {
+    await cancelDeploy(context, { name, detach }, on);
+    if (!detach) print(context, `Stack ${name} is rolled back`);
+  });
+}

@@ -1,0 +1,73 @@
+// Loads a stack's Compose files, from disk or from supplied text.
+
+import { resolve } from "node:path";
+import { invalid } from "../../../../proto/base/errors.ts";
+import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
+import { type Project, loadProject } from "../../../docker/compose/load.ts";
+import type { Files } from "../../../docker/compose/read-context.ts";
+import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
+import { type OnProgress, reportWarnings } from "../../operation.ts";
+import { linesOf } from "../../small-files.ts";
+import { pathsOf } from "./build-consent.ts";
+import { type ConsentOptions, objectionOf } from "./consent.ts";
+import { diskFiles } from "./disk.ts";
+import { ProjectPaths } from "./project-paths.ts";
+
+/** Needs either `files` or `text`. */
+export interface StackSource extends ConsentOptions {
+  /** The paths of Compose files. Later files override earlier ones. */
+  readonly files?: readonly string[] | undefined;
+  /** The content of the file "-". */
+  readonly stdin?: Uint8Array | undefined;
+  /** A Compose file that gets no access to this host's files. */
+  readonly text?: string | undefined;
+  /** For interpolation. The environment of this process is not read. */
+  readonly variables?: Readonly<Record<string, string | undefined>> | undefined;
+  /** The paths of files with further variables. */
+  readonly envFiles?: readonly string[] | undefined;
+  readonly profiles?: readonly string[] | undefined;
+}
+
+/** @internal Warns of each ignored setting. Throws SwarmError, naming the file and the line. */
+export function loadStack(
+  source: StackSource & { readonly name: string; readonly build?: boolean },
+  onProgress: OnProgress,
+): ConvertedStack {
+  const { name, build = false } = source;
+  const project = readProject(source, onProgress);
+  const { hints, warnings } = project.reading;
+  // Report these first, because an unset variable is often the cause of a later error.
+  reportWarnings(onProgress, [...warnings.lines(), ...hints.lines()]);
+  const stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
+  reportWarnings(onProgress, stack.notes);
+  for (const path of stack.builds.flatMap(({ job }) => pathsOf(job))) project.paths.check(path);
+  return stack;
+}
+
+/** @internal `paths` checks the other paths that the project names. */
+export function readProject(
+  source: StackSource & { readonly name?: string; readonly interpolates?: boolean },
+  onProgress: OnProgress,
+): Project & { readonly paths: ProjectPaths } {
+  const { allow = [], envFiles = [], files = [], interpolates = true, name, profiles = [], text } = source;
+  if ((source.files === undefined) === (text === undefined)) throw invalid('a stack needs either "files" or "text"');
+  const paths = new ProjectPaths({ composeFiles: files, envFiles, allow, object: objectionOf(source, onProgress) });
+  const origin =
+    text === undefined
+      ? { paths: files, cwd: resolve(), files: paths.guard(diskFiles(source.stdin)) }
+      : { paths: ["-"], cwd: resolve("/"), files: pastedFiles(text) };
+  return { ...loadProject({ ...origin, envFiles, profiles, interpolates, name, env: source.variables ?? {} }), paths };
+}
+
+function pastedFiles(pasted: string): Files {
+  const reject = (path: string): never => {
+    const fix = "write its content in the stack file, use an external secret or config, or deploy with the CLI";
+    throw invalid(`a pasted stack cannot read the local file "${path.replace(/^.*[\\/]/s, "")}": ${fix}`);
+  };
+  return {
+    isPasted: true,
+    isRegular: () => false,
+    bytes: reject,
+    text: (path) => (path === "-" ? linesOf(Buffer.from(pasted), "stdin").join("\n") : reject(path)),
+  };
+}

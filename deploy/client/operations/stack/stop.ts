@@ -1,0 +1,48 @@
+// Removes a stack, or cancels its deploy.
+
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { systemRandom } from "../../../../proto/base/random.ts";
+import { newId } from "../../../../proto/model/ids.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
+import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { deployedSchedules } from "./deployed.ts";
+import { retry } from "../../follow.ts";
+import { type StackEvent, type StackTarget, deploymentError, followDeployment, watchSteps } from "./wait.ts";
+
+/** Keeps the stack's volumes. A missing stack causes only a warning. */
+export async function removeStack(
+  client: OperationClient,
+  { name, detach }: StackTarget,
+  onProgress: OnProgress<StackEvent>,
+): Promise<void> {
+  const control = await client.control();
+  const requestId = newId(systemRandom);
+  const before = await deployedSchedules(client, name);
+  try {
+    await retry(client, () => control.removeStack({ stack: name, requestId }, { signal: client.signal }));
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound")) throw error;
+    onProgress({ kind: "warning", message: `Nothing found in stack: ${name}` });
+    return;
+  }
+  onProgress({ kind: "accepted" });
+  reportWarnings(onProgress, new Set(scheduleWarnings({ before, after: [] })));
+  await followDeployment(client, { name, requestId, detach }, onProgress);
+}
+
+/** Rolls back the deploy in progress. Throws with the reason "deployment-failed" if the rollback fails. */
+export async function cancelDeploy(
+  client: OperationClient,
+  { name, detach = false }: StackTarget,
+  onProgress: OnProgress<StackEvent>,
+): Promise<void> {
+  const control = await client.control();
+  const { requestId } = await control.cancelDeployment({ stack: name, requestId: "" }, { signal: client.signal });
+  onProgress({ kind: "accepted" });
+  // The planned steps are those of the deploy, and not of its rollback.
+  const onStep = detach ? () => undefined : onProgress;
+  const { deployment, warnings } = await watchSteps(client, { name, requestId, detach }, onStep);
+  reportWarnings(onProgress, warnings);
+  if (!detach && deployment.state !== DeploymentState.ROLLED_BACK) throw deploymentError(client, deployment);
+}

@@ -1,0 +1,145 @@
+// Follows a deployment across leader changes. It only watches: interrupting it does not affect the deployment.
+
+import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import type { OnProgress, OperationClient } from "../../operation.ts";
+import { deployedServices } from "./deployed.ts";
+import { follow } from "../../follow.ts";
+import { because } from "../../../../proto/base/reason.ts";
+import { shortList } from "../../../../proto/base/short-list.ts";
+import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../../proto/gen/stacks.ts";
+import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
+import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
+import { type RouteProgress, untilServed } from "../route/wait.ts";
+
+const OUTPUT_LINES = 10;
+const NAMES_MAX = 5;
+
+export interface StackTarget {
+  readonly name: string;
+  /** Reports the planned steps without waiting for them. */
+  readonly detach?: boolean | undefined;
+}
+
+export type StackEvent =
+  /** The managers have stored the request, and carry it out even if the caller goes away. */
+  | { readonly kind: "accepted" }
+  | { readonly kind: "step-planned"; readonly step: DeploymentStep }
+  | { readonly kind: "step"; readonly step: DeploymentStep; readonly before: DeploymentStep | undefined }
+  | { readonly kind: "rolling-back"; readonly deployment: Deployment }
+  | { readonly kind: "deployed"; readonly name: string; readonly changed: boolean }
+  | RouteProgress;
+
+export interface StackResult extends DeploymentProgress {
+  readonly deployment: Deployment;
+  /** False if the stack was up to date. */
+  readonly changed: boolean;
+}
+
+interface Followed extends StackTarget {
+  /** Empty for the latest deployment. */
+  readonly requestId: string;
+  /** Images whose lookup failed, so the stack may not be up to date. */
+  readonly unchecked?: readonly string[];
+  /** The names of the services whose routes must be served. By default, they are looked up. */
+  readonly routed?: readonly string[];
+}
+
+/** Waits for the latest deploy or removal. Throws with the reason "deployment-failed". */
+export function waitForStack(
+  client: OperationClient,
+  { name }: Pick<StackTarget, "name">,
+  onProgress: OnProgress<StackEvent>,
+): Promise<StackResult> {
+  return followDeployment(client, { name, requestId: "" }, onProgress);
+}
+
+export async function followDeployment(
+  client: OperationClient,
+  request: Followed,
+  onProgress: OnProgress<StackEvent>,
+): Promise<StackResult> {
+  const { name, detach = false, unchecked = [] } = request;
+  const result = await watchSteps(client, request, onProgress);
+  if (detach) return result;
+  const { changed, deployment, steps, warnings } = result;
+  if (deployment.state !== DeploymentState.COMPLETE) {
+    await reportOutput(client, deployment.failedTaskId, onProgress);
+    throw deploymentError(client, deployment, warnings);
+  }
+  if (deployment.isRemoval) return result;
+  const routed =
+    request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
+  const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));
+  await untilServed(client, { serviceIds: services.map(({ objectId }) => objectId) }, onProgress);
+  if (unchecked.length > 0) {
+    const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
+    const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
+    const message = `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`;
+    onProgress({ kind: "warning", message });
+  } else onProgress({ kind: "deployed", name, changed });
+  return result;
+}
+
+export function deploymentError(
+  client: OperationClient,
+  { isRemoval, reason, stack, state }: Deployment,
+  warnings: readonly string[] = [],
+): SwarmError {
+  const outcome = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
+  const what = isRemoval ? `Failed to remove some resources from stack: ${stack}\n` : `stack ${stack} ${outcome}: `;
+  const message = [withBackupAges(what + reason, client.now()), ...warnings].join("\n");
+  return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });
+}
+
+export async function watchSteps(
+  client: OperationClient,
+  { name, requestId, detach = false }: Followed,
+  onProgress: OnProgress<StackEvent>,
+): Promise<StackResult> {
+  const control = await client.control();
+  const known = new Map<string, DeploymentStep>();
+  let last: Deployment | undefined;
+  const open = (): AsyncIterable<DeploymentProgress> =>
+    control.watchDeployment({ stack: name, requestId: last?.requestId ?? requestId }, { signal: client.signal });
+  try {
+    return await follow(client, { open, isFirstCall: requestId === "" }, ({ deployment, steps, warnings }) => {
+      for (const step of steps) {
+        onProgress(detach ? { kind: "step-planned", step } : { kind: "step", step, before: known.get(step.id) });
+        known.set(step.id, step);
+      }
+      if (deployment === undefined) return undefined;
+      if (detach || hasEnded(deployment)) {
+        const all = [...known.values()];
+        return { deployment, warnings, steps: all, changed: all.some(({ action }) => action !== Action.KEEP) };
+      }
+      if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state)
+        onProgress({ kind: "rolling-back", deployment });
+      last = deployment;
+      return undefined;
+    });
+  } catch (error) {
+    const message = `The operation continues in the background. Run "tsswarm stack wait ${name}" to see the result.`;
+    if (last !== undefined) onProgress({ kind: "warning", message });
+    throw error;
+  }
+}
+
+/** Reads a failed task's last output from its capsule, because the service and its logs may already be removed. */
+async function reportOutput(client: OperationClient, task: string, onProgress: OnProgress): Promise<void> {
+  if (task === "") return;
+  const control = await client.control();
+  const request = { task, service: "", nodeRef: "", withLog: true };
+  try {
+    for await (const { capsules } of control.capsules(request, { signal: client.signal })) {
+      const capsule = capsules[0]?.capsule;
+      if (capsule === undefined || capsule.log.length === 0) continue;
+      onProgress({ kind: "warning", message: `Last output of task ${capsule.taskName} (${task}):` });
+      for (const { data } of capsule.log.slice(-OUTPUT_LINES))
+        onProgress({ kind: "warning", message: `  ${Buffer.from(data).toString()}` });
+      return;
+    }
+  } catch (error) {
+    // The failure is still reported without the output.
+    if (!isSwarmError(error)) throw error;
+  }
+}
