@@ -9,7 +9,7 @@ export class BuildError extends SwarmError {
   readonly source: SourceLocation;
 
   constructor(cause: SwarmError, source: SourceLocation) {
-    super(cause.code, cause.message, { cause, details: cause.details });
+    super(cause.code, cause.message, { cause, reason: cause.reason, details: cause.details });
     this.source = source;
   }
 }

@@ -3,13 +3,14 @@
 import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { because } from "../../proto/base/reason.ts";
 
 export function conflict(message: string): SwarmError {
   return new SwarmError("FailedPrecondition", message);
 }
 
 export function noSuchContainer(ref: string): SwarmError {
-  return new SwarmError("NotFound", `No such container: ${ref}`);
+  return new SwarmError("NotFound", `No such container: ${ref}`, { reason: because("no-such-container") });
 }
 
 /** Returns 127 if the executable was not found, 126 if it could not be run, and undefined for any other failure. */

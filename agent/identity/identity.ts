@@ -8,6 +8,7 @@ import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { because } from "../../proto/base/reason.ts";
 import { retry } from "../../proto/base/retry.ts";
 import type { NodeTrust } from "../../proto/gen/ca-rotation.ts";
 import { rootDigests, splitCertificates } from "../../proto/rpc/roots.ts";
@@ -90,6 +91,7 @@ export class NodeIdentity {
       throw new SwarmError(
         "FailedPrecondition",
         "This node is already part of a swarm. Use `tsswarm swarm leave` to leave this swarm and join another one.",
+        { reason: because("already-in-cluster") },
       );
     }
     return new NodeIdentity(options, await obtain(options, issue, signal));

@@ -1,7 +1,7 @@
 // Requests node certificates from managers, with a join token or with the node's current certificate. The token is sent
 // only to a manager whose root CA matches the digest in the token.
 
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
 import { type IssueNodeCertificateResponse, NodeCaService } from "../../proto/gen/ca.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../proto/model/join-token.ts";
@@ -142,7 +142,7 @@ async function fetchRoots(
     return hasNext ? `${caPem}\n${Buffer.from(pem).toString()}` : caPem;
   } catch (error) {
     // Every tsswarm release has this call.
-    if (!isSwarmError(error, "FailedPrecondition") || !error.message.includes("does not know this call")) throw error;
+    if (!hasReason(error, "unimplemented")) throw error;
     throw new SwarmError(
       "FailedPrecondition",
       `${from.address} is not a tsswarm manager, and may be a Docker Swarm manager; ` +

@@ -4,7 +4,7 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, rewrap } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
@@ -190,7 +190,7 @@ export class ImageProvider {
     const named = wanted.image.includes("@") ? undefined : await this.#options.images.find(wanted.image);
     if (named === undefined || !isSwarmError(error)) return error;
     const other = `this node has a different image with that name (${named.digest})`;
-    return new SwarmError(error.code, `${error.message}; ${other}`, { cause: error, details: error.details });
+    return rewrap(error, `${error.message}; ${other}`);
   }
 
   /** Tries other nodes first, and the registry for anything they lack. */
@@ -217,7 +217,7 @@ export class ImageProvider {
       if (advice === undefined || !isSwarmError(error)) throw error;
       const name = familiarRepository(reference);
       const text = `image ${name} is unavailable: ${advice}, or load the image on another one (pulling it failed: ${error.message})`;
-      throw new SwarmError(error.code, text, { cause: error, details: error.details });
+      throw rewrap(error, text);
     } finally {
       end();
     }

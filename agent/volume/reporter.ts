@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
@@ -13,7 +13,6 @@ import type { StreamFrame } from "../../proto/gen/streams.ts";
 import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { isUnimplemented } from "../../proto/rpc/status.ts";
 import { VolumeInventory } from "./inventory.ts";
 import type { LocalVolumes } from "./local.ts";
 
@@ -98,7 +97,7 @@ export class VolumeReporter {
           try {
             if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
           } catch (error) {
-            if (isUnimplemented(error)) return "older leader";
+            if (hasReason(error, "unimplemented")) return "older leader";
             if (!isSwarmError(error)) throw error;
           }
           await clock.sleep(RETRY_MS, signal);
@@ -130,7 +129,7 @@ export class VolumeReporter {
       const answer = await leader
         .reportVolumes({ sessionId, volumes: page, complete }, { signal, timeoutMs: REPORT_MS_MAX })
         .catch((error: unknown) => {
-          if (isUnimplemented(error)) return { stored: false, outdated: undefined };
+          if (hasReason(error, "unimplemented")) return { stored: false, outdated: undefined };
           throw error;
         });
       volumes.gate.take(answer.stored ? page : reports, answer.outdated?.names ?? []);

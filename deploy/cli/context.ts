@@ -2,11 +2,12 @@
 // use process.* directly, so that tests can run them.
 
 import type { Readable, Writable } from "node:stream";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText } from "../../proto/base/errors.ts";
 import { sanitizeOutput, sanitizeText } from "../../proto/base/sanitize.ts";
 import type { PlanServiceResponse } from "../../proto/gen/control.ts";
 import type { PlannedStep } from "../../proto/gen/stacks.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
+import { isFromDaemon } from "../client/errors.ts";
 import type { Files } from "../docker/compose/read-context.ts";
 import type { OperationClient } from "../client/operation.ts";
 import type { Target } from "../client/contexts/selection.ts";
@@ -61,6 +62,6 @@ export function warn(context: Context, text: string): void {
 
 /** Formats an error for the user, with a prefix if the daemon reported it. */
 export function failureText(error: unknown, nowMs: number = Date.now()): string {
-  const isDaemons = isSwarmError(error) && error.details["from"] === "daemon";
+  const isDaemons = isFromDaemon(error);
   return `${isDaemons ? "Error response from daemon: " : ""}${sanitizeText(withBackupAges(errorText(error), nowMs))}`;
 }

@@ -1,19 +1,27 @@
 // Errors of the client, the same on both transports.
 
-import { type ErrorCode, SwarmError, errorText } from "../../proto/base/errors.ts";
+import {
+  type ErrorCode,
+  SwarmError,
+  type SwarmErrorOptions,
+  errorText,
+  isSwarmError,
+} from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import { NO_DAEMON_ADVICE } from "./transport/no-daemon.ts";
 
 /** An error that the daemon reported. The CLI prints it after "Error response from daemon: ". */
-export function daemonError(
-  code: ErrorCode,
-  message: string,
-  details: Readonly<Record<string, string>> = {},
-): SwarmError {
-  return new SwarmError(code, message, { details: { ...details, from: "daemon" } });
+export function daemonError(code: ErrorCode, message: string, options: SwarmErrorOptions = {}): SwarmError {
+  return new SwarmError(code, message, { ...options, details: { ...options.details, from: "daemon" } });
+}
+
+export function isFromDaemon(error: unknown): boolean {
+  return isSwarmError(error) && error.details["from"] === "daemon";
 }
 
 export function cannotConnect(path: string, cause: unknown): SwarmError {
   const isDenied = errorText(cause).includes("EACCES");
   const advice = isDenied ? "permission denied: run it as root" : NO_DAEMON_ADVICE;
-  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, { cause });
+  const message = `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`;
+  return new SwarmError("Unavailable", message, { cause, reason: because("cannot-connect") });
 }

@@ -4,6 +4,7 @@
 import { childSignal } from "../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { StoreChange, WatchRequest } from "../../proto/gen/control.ts";
+import { isFromDaemon } from "./errors.ts";
 import type { OperationClient } from "./operation.ts";
 
 /** Long enough for an election or a daemon restart. */
@@ -90,7 +91,7 @@ export async function follow<Value, Result>(
       if (isChecking || !isTransient(error)) throw error;
       // Callers take Cancelled for Ctrl-C.
       if (error.code !== "Cancelled") failure = error;
-      isReached ||= error.details["from"] === "daemon";
+      isReached ||= isFromDaemon(error);
       if (!isReached) throw failure;
     }
     lostMs ??= clock.monotonicMs();

@@ -19,6 +19,7 @@ import {
 import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest } from "../../manager/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import type {
   DiskUsageResponse,
   InfoResponse,
@@ -305,7 +306,7 @@ export class SwarmNode {
     this.#leaving ??= this.#exclusively(async () => {
       const manager = this.#membership?.manager;
       if (this.#membership === undefined && !existsSync(this.#nodeDir))
-        throw preconditionError("This node is not part of a swarm");
+        throw preconditionError("This node is not part of a swarm", because("not-in-cluster"));
       if (!force) checkUnforcedLeave(this.#locked === undefined ? manager : "locked");
       const parts = { agent: this.#agent, manager, close: () => this.close() };
       const warnings = await leaveCluster(this.#options, parts, this.#stopping);
@@ -445,6 +446,7 @@ export class SwarmNode {
       throw new SwarmError(
         "FailedPrecondition",
         'This node is already part of a swarm. Use "tsswarm swarm leave" to leave this swarm and join another one.',
+        { reason: because("already-in-cluster") },
       );
     }
     // The next daemon would resume that leave in the new cluster.

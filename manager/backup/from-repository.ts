@@ -2,7 +2,7 @@
 // them any time, but only managers have the passphrase that encrypts the state and the time inside it.
 
 import { Readable } from "node:stream";
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 import type { BackupSource } from "../../proto/model/image/backup.ts";
@@ -41,9 +41,7 @@ export async function fetchClusterState(
       const older = backups.slice(backups.indexOf(listed) + 1).find((each) => each.clusterId === listed.clusterId);
       if (!isSwarmError(error) || signal.aborted || older === undefined) throw error;
       const previous = `the one from ${new Date(older.createdAtMs).toISOString()} with --backup ${older.id.slice(0, 8)}`;
-      throw new SwarmError(error.code, `cannot read ${name}: ${error.message}; if it is damaged, use ${previous}`, {
-        cause: error,
-      });
+      throw rewrap(error, `cannot read ${name}: ${error.message}; if it is damaged, use ${previous}`);
     },
   );
   const { clusterId, createdAtMs, imageCatalog, index, missingImages } = await authenticate(chunks, passphrase).catch(

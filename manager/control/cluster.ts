@@ -3,6 +3,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { RootRotationRequest } from "../../proto/gen/ca-rotation.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
@@ -110,6 +111,9 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
 
 export function theCluster(view: ReadTx): NormalizedCluster {
   const [cluster] = view.clusters.all();
-  if (cluster === undefined) throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet");
+  if (cluster === undefined)
+    throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet", {
+      reason: because("no-cluster-yet"),
+    });
   return cluster;
 }

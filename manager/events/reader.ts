@@ -2,6 +2,7 @@
 // creation.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { because } from "../../proto/base/reason.ts";
 import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
@@ -38,7 +39,10 @@ export class EventReader implements ClusterEvents {
     const before = { fromMs: 0, toMs: fromMs };
     const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
     if (sinceMs < firstMs)
-      yield { warning: `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}` };
+      yield {
+        warning: `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}`,
+        reason: because("history-start"),
+      };
     const isRequested = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
     for (const gap of gaps.filter(isRequested)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
     yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));

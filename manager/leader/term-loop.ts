@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { LeaderLocator } from "./locator.ts";
 import { LeaderServices, type LeaderServicesOptions } from "./services.ts";
 import type { ManagerNetwork } from "../rpc/network.ts";
@@ -71,7 +72,11 @@ async function runTerm(options: TermLoopOptions, term: number, signal: AbortSign
 
 function stopLeading(leadership: LeaderLocator, leading: LeaderServices): void {
   if (leadership.leading === leading) leadership.leading = undefined;
-  leading.end(new SwarmError("Unavailable", "this manager is no longer the leader; try again"));
+  leading.end(
+    new SwarmError("Unavailable", "this manager is no longer the leader; try again", {
+      reason: because("leader-lost"),
+    }),
+  );
 }
 
 /** Returns the current term if this manager is the leader. */

@@ -31,7 +31,7 @@ export interface ReadsOptions {
   readonly random: Random;
   readonly request: (context: Uint8Array) => StepError | null;
   /** Explains why no majority is responding. */
-  readonly why: () => string;
+  readonly why: () => SwarmError;
   /** Requests a turn of the driver loop. */
   readonly wake: () => void;
 }
@@ -108,7 +108,7 @@ export class Reads {
   }
 
   tick(nowMs: number): void {
-    const why = (): SwarmError => new SwarmError("Unavailable", this.#options.why());
+    const { why } = this.#options;
     for (const [key, round] of this.#rounds) {
       for (const barrier of round.barriers) if (!barrier.isOver && nowMs >= barrier.deadlineMs) barrier.reject(why());
       if (round.barriers.every((barrier) => barrier.isOver)) this.#rounds.delete(key);
@@ -142,7 +142,7 @@ export class Reads {
   }
 
   #refuse(round: Round): void {
-    const error = new SwarmError("Unavailable", this.#options.why());
+    const error = this.#options.why();
     for (const barrier of round.barriers) barrier.reject(error);
   }
 }

@@ -4,6 +4,7 @@
 import type { BasicStatus, Entry, Index, RaftId, Status, StepError, Term } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
@@ -291,7 +292,7 @@ export class ReplicatedLog implements Proposer {
     const before = node.basicStatus();
     if (node.propose(batch) !== null) {
       const reason =
-        before.transferTo === 0 ? this.#unavailable() : "leadership is being transferred; try again shortly";
+        before.transferTo === 0 ? this.#unavailable().message : "leadership is being transferred; try again shortly";
       return { kind: "dropped", reason };
     }
     const after = node.basicStatus();
@@ -342,24 +343,22 @@ export class ReplicatedLog implements Proposer {
     if (!this.#loop.isRunning) return "the manager is not running yet";
     if (this.isRemoved) return REMOVED;
     if (this.#diskFull !== undefined) return `the manager's disk is full: ${this.#diskFull}`;
-    return this.#leads(this.#loop.node.basicStatus()) ? undefined : this.#unavailable();
+    return this.#leads(this.#loop.node.basicStatus()) ? undefined : this.#unavailable().message;
   }
 
   /** Explains why this manager cannot commit. */
-  #unavailable(): string {
+  #unavailable(): SwarmError {
     const { role, leader } = this.status();
-    if (this.isRemoved) return REMOVED;
-    if (role !== "leader" && leader !== undefined)
-      return `this manager is not the leader; send the request to ${leader.addr}`;
-    return noQuorumMessage(this.members());
+    if (this.isRemoved) return new SwarmError("Unavailable", REMOVED);
+    if (role === "leader" || leader === undefined)
+      return new SwarmError("Unavailable", noQuorumMessage(this.members()), { reason: because("no-leader") });
+    const message = `this manager is not the leader; send the request to ${leader.addr}`;
+    return new SwarmError("Unavailable", message, { reason: because("leader-lost") });
   }
 
   #assertLeader(): void {
     if (this.#loop.isRunning && this.#leads(this.#loop.node.basicStatus())) return;
-    const { leader } = this.status();
-    throw new SwarmError("NotLeader", this.#rejection() ?? this.#unavailable(), {
-      details: leader === undefined ? {} : { leader: leader.addr },
-    });
+    throw new SwarmError("NotLeader", this.#rejection() ?? this.#unavailable().message);
   }
 }
 

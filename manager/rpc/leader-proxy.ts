@@ -2,13 +2,15 @@
 // call that certainly changed nothing is retried while a new leader is found. Any other failure is reported.
 
 import { childSignal } from "../../proto/base/abort.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, rewrap } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { onEachRequest } from "../../proto/rpc/each-request.ts";
 import { LONG_TIMEOUT_MS, UNARY_TIMEOUT_MS } from "../../proto/rpc/limits.ts";
 import type { CallOptions, Client, Handlers, Service } from "../../proto/rpc/methods.ts";
 import type { KnownLeader, LeaderLocator } from "../leader/locator.ts";
 import type { LeaderServices } from "../leader/services.ts";
+import { leaderLostError } from "./no-leader.ts";
 import type { ManagerLink, Peers } from "./peers.ts";
 import type { Member } from "../replication/membership.ts";
 import { isNotApplied, notAppliedError } from "../store/not-applied.ts";
@@ -116,7 +118,7 @@ class LeaderProxy<S extends Service> {
     const { context, name, leaderWait } = call;
     const safe = isNotApplied(error) || (this.#isRepeatable(name) && isSwarmError(error, "Unavailable"));
     if (context.signal.aborted || !safe) throw error;
-    if (context.forwardedBy !== undefined) throw new SwarmError("NotLeader", errorText(error), { cause: error });
+    if (context.forwardedBy !== undefined) throw rewrap(error, error.message, "NotLeader");
     await leaderWait.afterFailure(isSwarmError(error, "NotLeader") ? this.#rejection(error) : error, context.signal);
   }
 
@@ -124,8 +126,7 @@ class LeaderProxy<S extends Service> {
   #rejection(error: SwarmError): SwarmError {
     const where = this.#options.leadership.where();
     if (where.kind !== "there") return this.#options.leadership.problem();
-    const message = `the leader at ${where.member.addr} rejected the call: ${errorText(error)}`;
-    return new SwarmError("Unavailable", message, { cause: error });
+    return leaderLostError(`the leader at ${where.member.addr} rejected the call: ${errorText(error)}`, error);
   }
 
   async #forward(
@@ -203,7 +204,8 @@ class LeaderProxy<S extends Service> {
       return link;
     } catch (error) {
       if (parent.aborted) throw error;
-      throw notAppliedError(`the leader at ${member.addr} cannot be reached: ${errorText(error)}`, error);
+      const message = `the leader at ${member.addr} cannot be reached: ${errorText(error)}`;
+      throw notAppliedError(message, { cause: error, reason: because("leader-lost") });
     } finally {
       leads.release();
     }
@@ -213,9 +215,7 @@ class LeaderProxy<S extends Service> {
     const { context, error } = failure;
     if (context.signal.aborted) return error;
     if (this.#isRepeatable(name))
-      return new SwarmError("Unavailable", `the connection to the leader was lost: ${errorText(error)}`, {
-        cause: error,
-      });
+      return leaderLostError(`the connection to the leader was lost: ${errorText(error)}`, error);
     return new SwarmError(
       "Internal",
       "the change may or may not have been made: the connection to the leader was lost; check before retrying",
@@ -248,9 +248,5 @@ function isLostConnection(error: unknown): boolean {
 }
 
 function streamLost(cause: unknown): SwarmError {
-  return new SwarmError(
-    "Unavailable",
-    "the manager serving this stream is gone or is no longer the leader; try again",
-    { cause },
-  );
+  return leaderLostError("the manager serving this stream is gone or is no longer the leader; try again", cause);
 }

@@ -1,7 +1,7 @@
 // Makes the leader's API linearizable. Reads wait for a read barrier, and a successful write is confirmed by its
 // commit. A write that was rejected against possibly stale state is retried once.
 
-import { type ErrorCode, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { type ErrorCode, isSwarmError } from "../../proto/base/errors.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
@@ -138,7 +138,7 @@ async function catchUp({ log }: LinearizableOptions, signal: AbortSignal): Promi
     await log.readBarrier(signal);
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    throw notAppliedError(errorText(error), error);
+    throw notAppliedError(error.message, { cause: error, reason: error.reason });
   }
 }
 

@@ -1,6 +1,7 @@
 // Builds the error for a cluster without a leader: which managers are reachable and how to recover.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, hasReason } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { Cluster } from "../../proto/gen/objects.ts";
 import type { MemberView } from "../membership/group-log.ts";
 
@@ -22,26 +23,33 @@ export function noLeaderError(
   const count = `${reachable.length} of ${voters.length} managers ${reachable.length === 1 ? "is" : "are"} reachable`;
   if (reachable.length > voters.length / 2) {
     const who = silent.length === 0 ? names(reachable) : `${names(reachable)}; ${names(silent)} ${areNot(silent)}`;
-    return new SwarmError(
-      "Unavailable",
+    return leaderless(
       `the cluster has no leader yet: ${count} (${who}), and one of them is about to be elected; try again shortly`,
     );
   }
   const who = `${reachable.length === 0 ? "" : `${names(reachable)}; `}${names(silent)} ${areNot(silent)}`;
   const unlock = cluster?.spec?.autolock === true ? " and run `tsswarm swarm unlock` on each that has restarted" : "";
   const self = members.find((member) => member.isSelf);
-  return new SwarmError(
-    "Unavailable",
+  return leaderless(
     `the cluster has no leader: ${count} (${who}); start or reconnect them${unlock}, or run \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are permanently lost`,
   );
 }
 
 /** A manager must store its vote to take part in an election. `reason` names the directory and the fix. */
 export function diskFullError(reason: string): SwarmError {
-  return new SwarmError(
-    "Unavailable",
+  return leaderless(
     `this manager has no leader and cannot take part in an election, because its disk is full: ${reason}`,
   );
+}
+
+/** For a call that failed because the leader changed or cannot be reached. */
+export function leaderLostError(message: string, cause: unknown): SwarmError {
+  const reason = because(hasReason(cause, "no-leader") ? "no-leader" : "leader-lost");
+  return new SwarmError("Unavailable", message, { cause, reason });
+}
+
+function leaderless(message: string): SwarmError {
+  return new SwarmError("Unavailable", message, { reason: because("no-leader") });
 }
 
 function areNot(members: readonly MemberView[]): string {

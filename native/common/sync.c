@@ -46,7 +46,7 @@ int sync_send_pid(int fd, pid_t pid) {
 }
 
 void sync_send_failure(int fd, int exit_code, const struct error *err) {
-    struct sync_message message = {.type = SYNC_FAILED, .exit_code = (unsigned char)exit_code};
+    struct sync_message message = {.type = SYNC_FAILED, .exit_code = (unsigned char)exit_code, .status = err->status};
     snprintf(message.text, sizeof message.text, "%s", err->text);
     send_message(fd, &message, offsetof(struct sync_message, text) + strlen(message.text) + 1);
 }

@@ -20,6 +20,7 @@ enum sync_type {
 struct sync_message {
     char type;
     unsigned char exit_code; /* for SYNC_FAILED */
+    int status;              /* for SYNC_FAILED: errno, or 0 */
     pid_t pid;               /* for SYNC_PID */
     char text[sizeof(((struct error *)0)->text)];
 };

@@ -122,7 +122,7 @@ class ShimSession implements ExecSession {
 
   #onFrame(frame: Frame): void {
     if (frame.type === this.#openType) {
-      const error = frame.type === FRAME.EXEC ? resultError(frame.payload) : undefined;
+      const error = frame.type === FRAME.EXEC ? resultError(frame) : undefined;
       if (error === undefined && frame.type === FRAME.EXEC) this.pid = frame.payload.readUInt32LE(1);
       if (error === undefined) this.#opened.resolve(undefined);
       else this.#opened.reject(error);

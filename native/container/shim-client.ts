@@ -14,7 +14,7 @@ export interface ShimState {
 }
 
 interface Waiting {
-  resolve(payload: Buffer): void;
+  resolve(frame: Frame): void;
   reject(error: Error): void;
 }
 
@@ -48,7 +48,7 @@ export class ShimClient {
   }
 
   async state(signal: AbortSignal): Promise<ShimState> {
-    const text = (await this.#request(FRAME.STATE, undefined, signal)).toString("latin1");
+    const text = (await this.#request(FRAME.STATE, undefined, signal)).payload.toString("latin1");
     const [status, pid, startedAtMs, oomKills] = text.split(" ");
     if (status !== "created" && status !== "running" && status !== "stopped") {
       throw new SwarmError("Internal", `invalid state from the container's shim: ${text.slice(0, 80)}`);
@@ -66,7 +66,7 @@ export class ShimClient {
   async kill(signalNumber: number, signal: AbortSignal): Promise<boolean> {
     const payload = Buffer.alloc(4);
     payload.writeUInt32LE(signalNumber);
-    const errno = (await this.#request(FRAME.KILL, payload, signal)).readUInt32LE(0);
+    const errno = (await this.#request(FRAME.KILL, payload, signal)).payload.readUInt32LE(0);
     if (errno !== 0 && errno !== ESRCH) {
       throw new SwarmError("InvalidArgument", `cannot send signal ${signalNumber} (errno ${errno})`);
     }
@@ -87,9 +87,9 @@ export class ShimClient {
     this.#connection.close();
   }
 
-  #request(type: number, payload: Uint8Array | undefined, signal: AbortSignal): Promise<Buffer> {
+  #request(type: number, payload: Uint8Array | undefined, signal: AbortSignal): Promise<Frame> {
     if (this.#connection.closed) return Promise.reject(gone());
-    const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
+    const { promise, resolve, reject } = Promise.withResolvers<Frame>();
     const queue = this.#waiting.get(type) ?? [];
     this.#waiting.set(type, queue);
     queue.push({ resolve, reject });
@@ -99,7 +99,7 @@ export class ShimClient {
 
   #onFrame(frame: Frame): void {
     if (frame.type === FRAME.EXIT) this.#over.resolve(undefined);
-    else this.#waiting.get(frame.type)?.shift()?.resolve(frame.payload);
+    else this.#waiting.get(frame.type)?.shift()?.resolve(frame);
   }
 
   #onClose(): void {

@@ -3,6 +3,8 @@
 import { type Socket, connect } from "node:net";
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
+import { errnoName } from "../ffi.ts";
 import { type Frame, FrameReader, encodeFrame } from "./frames.ts";
 
 export interface ConnectionEvents {
@@ -90,9 +92,11 @@ export function connectShim(path: string, signal: AbortSignal): Promise<Socket> 
 }
 
 /** Decodes the error in a start or exec reply (`u8 exit code | message`) and sets `details.exitCode`. */
-export function resultError(payload: Buffer): SwarmError | undefined {
+export function resultError({ payload, stream: errno }: Frame): SwarmError | undefined {
   const code = payload.readUInt8(0);
   if (code === 0) return undefined;
   const kind = code === 127 ? "NotFound" : code === 126 ? "PermissionDenied" : "FailedPrecondition";
-  return new SwarmError(kind, payload.toString("utf8", 1), { details: { exitCode: String(code) } });
+  const reason =
+    kind === "FailedPrecondition" || errno === 0 ? undefined : because("exec-failed", { errno: errnoName(errno) });
+  return new SwarmError(kind, payload.toString("utf8", 1), { reason, details: { exitCode: String(code) } });
 }

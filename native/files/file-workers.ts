@@ -3,7 +3,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type ErrorData, SwarmError, fromErrorData } from "../../proto/base/errors.ts";
 import { collectChunks } from "../tar/chunk-gc.ts";
 import type { FileJobs } from "./file-jobs.ts";
 
@@ -22,7 +22,7 @@ export type Step = { readonly id: number } & (
 
 export type StepReply =
   | { readonly kind: "done"; readonly result: IteratorResult<unknown> }
-  | ({ readonly kind: "failed" } & Pick<SwarmError, "code" | "details" | "message">);
+  | ({ readonly kind: "failed" } & ErrorData);
 
 interface Thread {
   readonly worker: Worker;
@@ -89,7 +89,7 @@ export class FileWorkers {
     worker.on("message", (answer: StepReply) => {
       const waiting = thread.waiting.shift();
       if (answer.kind === "done") waiting?.resolve(answer.result);
-      else waiting?.reject(new SwarmError(answer.code, answer.message, { details: answer.details }));
+      else waiting?.reject(fromErrorData(answer));
     });
     worker.on("error", (error) => this.#end(thread, error));
     this.#threads.add(thread);

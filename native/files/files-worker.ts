@@ -3,7 +3,7 @@
 import { constants } from "node:os";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorData, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { collectChunks } from "../tar/chunk-gc.ts";
 import type { IdMap } from "../container/id-map.ts";
 import { errnoError } from "../ffi.ts";
@@ -18,8 +18,7 @@ port.on("message", (step: Step) => {
   try {
     port.postMessage({ kind: "done", result: take(step) } satisfies StepReply);
   } catch (error) {
-    const { code, details, message } = toFileError(error);
-    port.postMessage({ kind: "failed", code, details, message } satisfies StepReply);
+    port.postMessage({ kind: "failed", ...errorData(toFileError(error)) } satisfies StepReply);
   }
 });
 

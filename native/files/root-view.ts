@@ -13,6 +13,7 @@ import { PlanWriter } from "../container/plan-records.ts";
 import { addUserNamespace } from "../container/plan-userns.ts";
 import type { SpecMount } from "../container/runtime-spec.ts";
 import { openShimBinary } from "../container/spawn.ts";
+import { errnoName } from "../ffi.ts";
 import { readAll, reapIfExited, startProgram } from "../launch.ts";
 import { defaultShimPath } from "../binaries.ts";
 
@@ -75,8 +76,10 @@ async function openView(args: readonly string[], clock: Clock, signal: AbortSign
   try {
     const reply = (await readAll(output, signal)).trim();
     signal.throwIfAborted();
-    if (reply !== "ok") throw new SwarmError("FailedPrecondition", `cannot open the container's files: ${reply}`);
-    return { whole: `/proc/${pid}/root/.`, bare: `/proc/${pid}/cwd/.`, close };
+    if (reply === "ok") return { whole: `/proc/${pid}/root/.`, bare: `/proc/${pid}/cwd/.`, close };
+    const [, errno = 0, why = reply] = /^(\d+) (.*)/s.exec(reply) ?? [];
+    const details = { errno: errnoName(Number(errno)), why };
+    throw new SwarmError("FailedPrecondition", `cannot open the container's files: ${why}`, { details });
   } catch (error) {
     await close();
     throw error;

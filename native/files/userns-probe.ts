@@ -4,7 +4,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
-import { errorText } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { IdMap } from "../container/id-map.ts";
 import { removeTree } from "../tar/remove-tree.ts";
 import { viewStopped } from "./root-view.ts";
@@ -31,8 +31,10 @@ export async function usernsObstacle({ clock, dir, idMap }: Probe, signal: Abort
   } catch (error) {
     signal.throwIfAborted();
     // The daemon must start on a full disk. A container that cannot get its namespace fails anyway.
-    if (isDiskFull(error) || /no space left|quota exceeded/i.test(errorText(error))) return undefined;
-    const reason = errorText(error).replace(/^cannot open the container's files: |, or --userns host$/g, "");
+    if (isDiskFull(error)) return undefined;
+    const why = (isSwarmError(error) ? error.details["why"] : undefined) ?? errorText(error);
+    // The flag is advice for a container, not for a node.
+    const reason = why.replace(/,[^,]* --userns host$/, "");
     return (
       `this node cannot create a user namespace (${reason}); that needs Linux 5.19 or later, ` +
       "user.max_user_namespaces above 0, and the state directory on ext4, XFS or btrfs"

@@ -60,11 +60,11 @@ void client_send(struct client *client, enum frame_type type, uint32_t stream, c
     client_flush(client);
 }
 
-void client_send_result(struct client *client, enum frame_type type, int code, const char *failure) {
+void client_send_result(struct client *client, enum frame_type type, int code, int status, const char *failure) {
     char payload[640];
     payload[0] = failure[0] == '\0' ? 0 : (char)(code > 0 && code < 256 ? code : 125);
     int length = snprintf(payload + 1, sizeof payload - 1, "%s", failure);
-    client_send(client, type, 0, payload, 1 + (size_t)length);
+    client_send(client, type, (uint32_t)status, payload, 1 + (size_t)length);
 }
 
 bool client_receive(struct client *client) {

@@ -41,7 +41,7 @@ struct frame {
 /* Queues a frame and sends as much as possible. Disconnects the client if its queue is full. */
 void client_send(struct client *client, enum frame_type type, uint32_t stream, const void *payload, size_t length);
 /* Sends a result: one byte (0 or the exit code) followed by an error message. */
-void client_send_result(struct client *client, enum frame_type type, int code, const char *failure);
+void client_send_result(struct client *client, enum frame_type type, int code, int status, const char *failure);
 /* Whether the queue is long enough to apply backpressure. */
 bool client_is_behind(const struct client *client);
 void client_flush(struct client *client);

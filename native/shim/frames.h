@@ -8,7 +8,7 @@
 
 enum frame_type {
     FRAME_STATE = 1,       /* -> ; <- "created|running|stopped PID STARTED_MS OOM_KILLS" */
-    FRAME_START = 2,       /* -> ; <- u8 0, or the exit code and an error message */
+    FRAME_START = 2,       /* -> ; <- u8 0, or the exit code and an error message, with errno in `stream` */
     FRAME_KILL = 3,        /* -> u32 signal; <- u32 errno. In a session, targets the session's process */
     FRAME_ATTACH = 4,      /* -> u32 ms that this reader may block the container; <- (empty) */
     FRAME_STDIN = 5,       /* -> bytes, at most 64 KiB; <- (empty) once they are in the pipe and more may be sent */

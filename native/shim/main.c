@@ -3,7 +3,7 @@
  *   Creates the container, supervises it and records its exit. Prints "R PID SHIM_PID" once it is created, or "E
  *   message". The shim daemonizes, so it is not a child of the agent. LABEL only identifies it in process lists.
  * tsswarm-shim view-running NAMESPACE, tsswarm-shim view-stopped PLAN
- *   See view.h. Prints "ok" and waits, or prints an error message.
+ *   See view.h. Prints "ok" and waits, or prints errno and an error message.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -117,8 +117,10 @@ static int run_view(bool running, const char *path) {
     umask(022);
     bool failed =
         running ? view_running(path, &err) < 0 : load_plan(&plan, path, &err) < 0 || view_stopped(&plan, &err) < 0;
+    if (failed)
+        dprintf(1, "%d %s\n", err.status, err.text);
     /* The write fails if the daemon died before PR_SET_PDEATHSIG was set. */
-    if (dprintf(1, "%s\n", failed ? err.text : "ok") < 0 || failed)
+    if (failed || dprintf(1, "ok\n") < 0)
         return 1;
     close(1);
     close(2);

@@ -29,7 +29,7 @@ static int explain(const char *file, int status, struct error *err) {
         return err->status == EACCES ? 126 : 127;
     }
     if (S_ISDIR(st.st_mode))
-        error_make(err, 0, "exec: \"%s\": is a directory", file);
+        error_make(err, EISDIR, "exec: \"%s\"", file);
     else if (status == ENOENT)
         error_make(err, status, "exec: \"%s\": its interpreter or loader is missing", file);
     else
@@ -66,5 +66,6 @@ int program_exec(const char *const *args, const char *const *env, struct error *
     if (status != 0)
         return explain(found, status, err);
     error_make(err, 0, "exec: \"%s\": executable file not found in $PATH", args[0]);
+    err->status = ENOENT;
     return 127;
 }

@@ -42,7 +42,7 @@ static void reply_start(struct shim *shim, int code, const char *failure) {
         if (!client->starting)
             continue;
         client->starting = false;
-        client_send_result(client, FRAME_START, code, failure);
+        client_send_result(client, FRAME_START, code, shim->container.failure.status, failure);
     }
 }
 
@@ -52,7 +52,7 @@ static void reply_exec(struct proc *proc) {
     if (proc->client == NULL)
         return;
     if (proc->failure.text[0] != '\0') {
-        client_send_result(proc->client, FRAME_EXEC, proc->failure_code, proc->failure.text);
+        client_send_result(proc->client, FRAME_EXEC, proc->failure_code, proc->failure.status, proc->failure.text);
         return;
     }
     memcpy(payload + 1, &pid, 4);
@@ -129,6 +129,7 @@ static void on_message(struct shim *shim, struct proc *proc, const struct sync_m
         break;
     case SYNC_FAILED:
         proc->failure_code = message->exit_code;
+        proc->failure.status = message->status;
         snprintf(proc->failure.text, sizeof proc->failure.text, "%s", message->text);
         if (proc->pid == 0) {
             proc->reaped = true;

@@ -22,7 +22,7 @@ static void on_state(struct shim *shim, struct client *client) {
 static void on_start(struct shim *shim, struct client *client) {
     struct proc *proc = &shim->container;
     if (proc->state == PROC_RUNNING || proc->done || client->starting) {
-        client_send_result(client, FRAME_START, 125, "the container has already been started");
+        client_send_result(client, FRAME_START, 125, 0, "the container has already been started");
         return;
     }
     client->starting = true;
@@ -50,7 +50,9 @@ static void on_attach(struct shim *shim, struct client *client, const struct fra
         client_drop(client);
 }
 
-static void refuse_exec(struct client *client, const char *why) { client_send_result(client, FRAME_EXEC, 125, why); }
+static void refuse_exec(struct client *client, const char *why) {
+    client_send_result(client, FRAME_EXEC, 125, 0, why);
+}
 
 static void on_exec(struct shim *shim, struct client *client, const struct frame *frame) {
     struct error err;

@@ -3,7 +3,7 @@
 import { Worker } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, type ErrorCode } from "../../proto/base/errors.ts";
+import { type ErrorData, SwarmError, fromErrorData } from "../../proto/base/errors.ts";
 
 export interface LayerRequest {
   /** The file that contains the layer's tar, plain or compressed. */
@@ -43,13 +43,7 @@ export type LayerMessage =
 
 export type LayerReply =
   | { readonly kind: "done"; readonly id: number; readonly result: LayerResult | undefined }
-  | {
-      readonly kind: "failed";
-      readonly id: number;
-      readonly code: ErrorCode;
-      readonly message: string;
-      readonly details: Readonly<Record<string, string>>;
-    };
+  | ({ readonly kind: "failed"; readonly id: number } & ErrorData);
 
 /** The queue limit. Further layers are rejected. */
 const WAITING_MAX = 100;
@@ -174,7 +168,7 @@ export class LayerUnpacker {
       if (job?.id !== answer.id) return;
       this.#running = undefined;
       if (answer.kind === "done") job.resolve(answer.result);
-      else job.reject(new SwarmError(answer.code, answer.message, { details: answer.details }));
+      else job.reject(fromErrorData(answer));
       this.#next();
     });
     const lost = (cause: unknown): void => {

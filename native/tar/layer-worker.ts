@@ -6,7 +6,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
-import { errorText, isSwarmError, SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorData, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { decompress, CHUNK_BYTES } from "./compression.ts";
 import { collectChunks } from "./chunk-gc.ts";
 import { LayerApplier } from "./layer-applier.ts";
@@ -36,8 +36,7 @@ async function answer(id: number, task: LayerTask): Promise<void> {
   try {
     reply = { kind: "done", id, result: await run(id, task) };
   } catch (error) {
-    const known = toLayerError(error);
-    reply = { kind: "failed", id, code: known.code, message: known.message, details: known.details };
+    reply = { kind: "failed", id, ...errorData(toLayerError(error)) };
   }
   cancelled.delete(id);
   port.postMessage(reply);

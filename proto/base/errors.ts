@@ -23,7 +23,7 @@ export interface SwarmErrorOptions {
   readonly cause?: unknown;
   /** Set if a caller must tell this error from others with the same code. It is sent with the error. */
   readonly reason?: Reason | undefined;
-  /** Machine-readable metadata. The message must make sense without it. */
+  /** Metadata that holds only on this node, such as an errno, and so is not sent. */
   readonly details?: Readonly<Record<string, string>>;
 }
 
@@ -51,6 +51,23 @@ export function hasReason(error: unknown, ...codes: readonly ReasonCode[]): bool
   return isSwarmError(error) && isReason(error.reason, ...codes);
 }
 
+/** The same error with another message. */
+export function rewrap(cause: SwarmError, message: string, code: ErrorCode = cause.code): SwarmError {
+  return new SwarmError(code, message, { cause, reason: cause.reason, details: cause.details });
+}
+
+/** An error as plain data, for a worker thread or a child process. */
+export type ErrorData = Pick<SwarmError, "code" | "details" | "message" | "reason">;
+
+export function errorData(error: unknown): ErrorData {
+  const { code, details, message, reason } = isSwarmError(error) ? error : new SwarmError("Internal", errorText(error));
+  return { code, details, message, reason };
+}
+
+export function fromErrorData(data: ErrorData): SwarmError {
+  return new SwarmError(data.code, data.message, data);
+}
+
 /** The message of any thrown value. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
@@ -61,8 +78,8 @@ export function invalid(message: string): SwarmError {
   return new SwarmError("InvalidArgument", message);
 }
 
-export function preconditionError(message: string): SwarmError {
-  return new SwarmError("FailedPrecondition", message);
+export function preconditionError(message: string, reason?: Reason): SwarmError {
+  return new SwarmError("FailedPrecondition", message, { reason });
 }
 
 /** Returns undefined if `compute` throws InvalidArgument. */

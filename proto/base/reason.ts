@@ -1,12 +1,33 @@
 // Why something failed or waits, as data. Code decides by a reason, and people read the message beside it. Codes and
 // field names cross versions and are stored, so they never change. A newer peer can send codes that are not listed.
 
-/** The reasons of errors, each with the names of its fields. */
+/** The reasons of errors, each with the names of its fields. Any caller sees them, so they say no more than the message. */
 interface ErrorReasons {
   /** A deploy or removal of a stack has ended without success. */
   "deployment-failed": "stack";
   /** The server's release does not have the call. */
   unimplemented: never;
+  "cannot-connect": never;
+  "no-leader": never;
+  /** The leader changed, or the manager cannot reach it. */
+  "leader-lost": never;
+  /** The caller is no longer a member of the Raft group. */
+  "manager-removed": never;
+  "not-in-cluster": never;
+  "already-in-cluster": never;
+  /** The node is creating its cluster. */
+  "no-cluster-yet": never;
+  "worker-node": never;
+  "node-locked": never;
+  "no-such-image": never;
+  "no-such-container": never;
+  "no-such-network": never;
+  /** An unfinished update may need the object again. */
+  "needed-by-update": never;
+  /** A container's program cannot be executed. `errno` is a name such as ENOENT. */
+  "exec-failed": "errno";
+  /** A warning: the requested period starts before the stored events. */
+  "history-start": never;
 }
 
 /** The reasons in the statuses of stored objects, each with the names of its fields. */

@@ -1,10 +1,12 @@
-// Converts SwarmErrors to and from gRPC statuses. A trailer carries the exact code, so that both ends throw the same
-// error. It does not import grpc-js, because most CLI commands run without it.
+// Converts SwarmErrors to and from gRPC statuses. Trailers carry the exact code and the reason, so that both ends throw
+// the same error. It does not import grpc-js, because most CLI commands run without it.
 
 import type { IncomingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
-import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
+import { type ErrorCode, SwarmError, errorData, errorText, isSwarmError } from "../base/errors.ts";
+import { because } from "../base/reason.ts";
 import { describeConnectionError } from "./connection-error.ts";
+import { REASON_HEADER, reasonHeader, receivedReason } from "./reason-header.ts";
 
 const TRAILER = "tsswarm-code";
 
@@ -54,17 +56,12 @@ interface WireError {
  * message.
  */
 export function statusOf(error: unknown): Omit<WireError, "metadata"> & { readonly trailers: IncomingHttpHeaders } {
-  const code = isSwarmError(error) ? error.code : "Internal";
+  const { code, message, reason } = errorData(error);
   return {
     code: GRPC_STATUS[code],
-    details: errorText(error).slice(0, MESSAGE_LENGTH_MAX),
-    trailers: { [TRAILER]: code },
+    details: message.slice(0, MESSAGE_LENGTH_MAX),
+    trailers: { [TRAILER]: code, [REASON_HEADER]: reasonHeader(reason) },
   };
-}
-
-/** Whether the call failed because the server's release does not implement it. */
-export function isUnimplemented(error: unknown): boolean {
-  return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === STATUS.UNIMPLEMENTED;
 }
 
 /** Reads the trailers of a call that did not use the gRPC library. Returns undefined if it succeeded. */
@@ -81,11 +78,17 @@ export function fromWire(error: unknown, peer: string): SwarmError {
   const wire = error as Partial<WireError>;
   const exact = wire.metadata?.get(TRAILER)[0];
   const message = wire.details ?? errorText(error);
-  if (typeof exact === "string" && exact in GRPC_STATUS) return new SwarmError(exact as ErrorCode, message);
+  if (typeof exact === "string" && exact in GRPC_STATUS) {
+    const code = exact as ErrorCode;
+    return new SwarmError(code, message, {
+      reason: receivedReason(wire.metadata?.get(REASON_HEADER)[0], code, message),
+    });
+  }
   switch (wire.code) {
     case STATUS.UNAVAILABLE:
       return new SwarmError("Unavailable", `Cannot connect to ${peer}: ${describeConnectionError(message)}`, {
         cause: error,
+        reason: because("cannot-connect"),
       });
     case STATUS.CANCELLED:
       return new SwarmError("Cancelled", message, { cause: error });
@@ -99,7 +102,7 @@ export function fromWire(error: unknown, peer: string): SwarmError {
       return new SwarmError(
         "FailedPrecondition",
         `${peer} does not know this call; upgrade tsswarm there first (${message})`,
-        { cause: error },
+        { cause: error, reason: because("unimplemented") },
       );
     default:
       return new SwarmError("Internal", `call to ${peer} failed: ${message}`, { cause: error });

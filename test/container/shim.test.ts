@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
+import { because } from "../../proto/base/reason.ts";
 import { Harness, bound, logOf, textOf } from "./support/harness.ts";
 import { makeTinyLayer } from "./support/tiny-root.ts";
 
@@ -70,14 +71,18 @@ const PLAIN = { env: [], cwd: "", user: "", tty: false, stdin: false, size: unde
 
 test("a program that cannot run is rejected with Docker's message and leaves an exit record", async () => {
   const cases = [
-    { args: ["nope"], code: "127", says: 'exec: "nope": executable file not found in $PATH' },
-    { args: ["/nope"], code: "127", says: 'exec: "/nope": stat /nope: no such file or directory' },
-    { args: ["/etc/passwd"], code: "126", says: 'exec: "/etc/passwd": permission denied' },
-    { args: ["/etc"], code: "126", says: 'exec: "/etc": is a directory' },
+    { args: ["nope"], code: "127", errno: "ENOENT", says: 'exec: "nope": executable file not found in $PATH' },
+    { args: ["/nope"], code: "127", errno: "ENOENT", says: 'exec: "/nope": stat /nope: no such file or directory' },
+    { args: ["/etc/passwd"], code: "126", errno: "EACCES", says: 'exec: "/etc/passwd": permission denied' },
+    { args: ["/etc"], code: "126", errno: "EISDIR", says: 'exec: "/etc": is a directory' },
   ];
-  for (const { args, code, says } of cases) {
+  for (const { args, code, errno, says } of cases) {
     const made = await harness.make({ args });
-    await assert.rejects(made.container.start(bound()), { message: says, details: { exitCode: code } });
+    await assert.rejects(made.container.start(bound()), {
+      message: says,
+      reason: because("exec-failed", { errno }),
+      details: { exitCode: code },
+    });
     const exit = await made.container.wait(bound());
     assert.equal(String(exit.code), code);
     assert.equal(exit.failure, says);

@@ -3,7 +3,7 @@
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../../proto/base/assert.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorData, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { setStopFlag } from "../tree/stop.ts";
 import type { WorkerReply, WorkerCall } from "./thread.ts";
 import { Workspace } from "./workspace.ts";
@@ -21,9 +21,7 @@ async function answer({ args, dir, id, name, stop }: WorkerCall): Promise<Worker
     return { id, kind: "done", value: await (current[name] as (...given: readonly unknown[]) => unknown)(...args) };
   } catch (thrown) {
     const error = wrapDiskFullError(thrown, dir);
-    const { code, message } = isSwarmError(error)
-      ? error
-      : new SwarmError("Internal", `failed to copy files: ${errorText(error)}`);
-    return { id, kind: "failed", code, message };
+    const known = isSwarmError(error) ? error : new SwarmError("Internal", `failed to copy files: ${errorText(error)}`);
+    return { id, kind: "failed", ...errorData(known) };
   }
 }

@@ -4,7 +4,7 @@
 import { Worker } from "node:worker_threads";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { type ErrorCode, SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { type ErrorData, SwarmError, errorText, fromErrorData } from "../../../proto/base/errors.ts";
 import type { Workspace } from "./workspace.ts";
 
 const IDLE_MS = 5_000;
@@ -23,7 +23,7 @@ export interface WorkerCall {
 
 export type WorkerReply = { readonly id: number } & (
   | { readonly kind: "done"; readonly value: unknown }
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string }
+  | ({ readonly kind: "failed" } & ErrorData)
 );
 
 export class CopyWorkers {
@@ -107,7 +107,7 @@ export class CopyThread implements AsyncDisposable {
     const waiting = this.#waiting.get(answer.id);
     this.#waiting.delete(answer.id);
     if (answer.kind === "done") waiting?.resolve(answer.value);
-    else waiting?.reject(new SwarmError(answer.code, answer.message));
+    else waiting?.reject(fromErrorData(answer));
   };
 
   readonly #fail = (cause: unknown): void => {

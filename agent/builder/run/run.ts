@@ -3,6 +3,7 @@
 import type { IdMap } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { reasonFields } from "../../../proto/base/reason.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { USERNS_HOST, USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
@@ -54,7 +55,7 @@ export async function* runStep(job: Job, { inputs, onto, platform, run, shown }:
   const failed = logFailure(job, { id: container.id, what: "remove a build container" });
   held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
   shown.running(container.id);
-  const explain = (why: string): string => withEmulatorHint(why, { platform, host: job.hostPlatform });
+  const explain = (error: SwarmError): string => withEmulatorHint(error, { platform, host: job.hostPlatform });
   await withCacheLocks(job, run.mounts, () => runToEnd(container, { explain, held, run, shown }, signal));
   const mountPoints = mounted.mounts.map(({ target }) => target);
   yield* workers.run("packStep", { dir: container.view().dir, layers, mountPoints, latestS: onto.epochS });
@@ -158,7 +159,7 @@ async function runToEnd(
     shown,
   }: Pick<RunRequest, "run" | "shown"> & {
     readonly held: AsyncDisposableStack;
-    readonly explain: (why: string) => string;
+    readonly explain: (error: SwarmError) => string;
   },
   signal: AbortSignal,
 ): Promise<void> {
@@ -168,7 +169,7 @@ async function runToEnd(
   };
   try {
     await container.start().catch((error: unknown) => {
-      throw isSwarmError(error) ? failure(run, explain(error.message)) : error;
+      throw isSwarmError(error) ? failure(run, explain(error)) : error;
     });
     // Keep a prune from removing the container's files between its exit and the packing of its layer.
     const files = await container.hold(signal);
@@ -189,10 +190,13 @@ async function runToEnd(
  * lacks the F flag it looks for the emulator inside the container.
  */
 function withEmulatorHint(
-  why: string,
+  { details, message: why, reason }: SwarmError,
   { host, platform }: { readonly platform: Platform; readonly host: Platform },
 ): string {
-  if (platform.architecture === host.architecture || !/exec format error|interpreter or loader/i.test(why)) return why;
+  const errno = reasonFields(reason, "exec-failed")?.errno;
+  // 126 means that the program itself exists.
+  const needsEmulator = errno === "ENOEXEC" || (errno === "ENOENT" && details["exitCode"] === "126");
+  if (platform.architecture === host.architecture || !needsEmulator) return why;
   return `${why}: this ${platformText(host)} node has no emulator for ${platformText(platform)}. Install qemu-user-static (binfmt_misc with the F flag), or move the step to a stage that starts with FROM --platform=$BUILDPLATFORM`;
 }
 

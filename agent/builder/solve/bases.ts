@@ -1,7 +1,7 @@
 // Resolves the images that a build starts from or copies from: locally if present, otherwise from their registries.
 // Only an image for this node is pulled under its name. One for another platform is stored in the build cache.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
@@ -43,7 +43,7 @@ export async function baseImage(job: Job, ref: string, platform: TargetPlatform)
     const lookup = { ref: permitted, reference: referenceOf(permitted), platform, shown };
     const found = await find(job, lookup).catch((cause: unknown) => {
       if (job.signal.aborted || !isSwarmError(cause)) throw cause;
-      throw new SwarmError(cause.code, `failed to resolve source metadata for ${name}: ${cause.message}`, { cause });
+      throw rewrap(cause, `failed to resolve source metadata for ${name}: ${cause.message}`);
     });
     if (found === undefined) throw noSuchImage(ref);
     const image = { ...found, name };

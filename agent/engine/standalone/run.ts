@@ -3,7 +3,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { StoredState } from "../../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../../proto/gen/objects.ts";
 import { type FoundContainer, findContainer } from "../../container/adopt.ts";
@@ -35,7 +35,10 @@ export async function beginRun(container: StandaloneContainer, size: TerminalSiz
     container.deps.signal.throwIfAborted();
     if (unit.existing.kind === "created") await unit.release({ kind: "lost" });
     const fault = execFailureCode(error);
-    const reported = fault === undefined ? error : invalid(`unable to start container process: ${errorText(error)}`);
+    const reported =
+      fault !== undefined && isSwarmError(error)
+        ? rewrap(error, `unable to start container process: ${error.message}`, "InvalidArgument")
+        : error;
     container.note({ exitCode: fault ?? NOT_STARTED_EXIT_CODE, error: errorText(reported) });
     container.live.dismiss();
     await closeRun(container);

@@ -4,6 +4,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type AddressPool, IpamConfig } from "../../../proto/gen/specs.ts";
@@ -109,7 +110,8 @@ export class Catalog {
    */
   byPrefix(ref: string): LocalNetwork {
     const [found, ...more] = this.list().filter(({ id }) => ref !== "" && id.startsWith(ref));
-    if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
+    if (found === undefined)
+      throw new SwarmError("NotFound", `network ${ref} not found`, { reason: because("no-such-network") });
     if (more.length === 0) return found;
     throw new SwarmError(
       "InvalidArgument",

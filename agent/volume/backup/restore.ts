@@ -1,7 +1,7 @@
 // The restore job: extracts a backup into a staged copy, which the leader then activates.
 
 import { assert } from "../../../proto/base/assert.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { checkStack } from "../request.ts";
@@ -84,7 +84,7 @@ async function downloadOnce(
   const { dir, warnings } = await fillStaged(deps, filling, signal).catch((error: unknown) => {
     if (!fillsHoles || !isSwarmError(error, "ResourceExhausted")) throw error;
     const hint = "restic 0.15 or later would need no space for the holes of sparse files";
-    throw new SwarmError(error.code, `${error.message}; ${hint}`, { cause: error });
+    throw rewrap(error, `${error.message}; ${hint}`);
   });
   return { dir, result: { doneBytes: sizeBytes, totalBytes: sizeBytes, snapshotId: id, warnings } };
 }

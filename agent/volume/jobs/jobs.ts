@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
@@ -140,7 +140,7 @@ export class VolumeJobs {
     const call = { link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock };
     return openPipe(call, signal).catch((error: unknown) => {
       if (peerProblem === "" || !isSwarmError(error, "Unavailable", "DeadlineExceeded")) throw error;
-      throw new SwarmError(error.code, `${error.message}; ${peerProblem}`, { cause: error });
+      throw rewrap(error, `${error.message}; ${peerProblem}`);
     });
   }
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { abortable } from "../../../proto/base/abort.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import { exists } from "../content.ts";
@@ -98,7 +98,7 @@ export class PluginBackend implements VolumeBackend {
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       const fix = `to make only this node forget the volume, delete ${volume.path}`;
-      throw new SwarmError(error.code, `remove ${volume.record.name}: ${error.message}; ${fix}`, { cause: error });
+      throw rewrap(error, `remove ${volume.record.name}: ${error.message}; ${fix}`);
     }
   }
 

@@ -3,7 +3,7 @@
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PLUGIN_GUIDE } from "../../../proto/model/volume/drivers.ts";
 import { VOLUMES_MAX, isVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -136,7 +136,7 @@ export class VolumePlugins {
       if (signal.aborted || !isSwarmError(error)) throw error;
       const fix = `to use an empty local volume instead, run "tsswarm volume create -d local ${name}"`;
       const message = `volume ${name} belongs to plugin ${driver}: ${error.message}; ${fix}`;
-      throw new SwarmError(error.code, message, { cause: error });
+      throw rewrap(error, message);
     });
     await this.#listed.set(driver, namesIn(reply));
   }

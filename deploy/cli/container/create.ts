@@ -2,7 +2,7 @@
 
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { pullImage } from "../image/pull.ts";
 import { parseImageArgument } from "../image/transfer.ts";
@@ -45,8 +45,7 @@ async function create(context: Context, wanted: CreateArguments): Promise<string
     containers.create(body, { name: flags.name, platform: flags.platform });
   if (flags.pull === "always") await pull(context, wanted);
   const { Id, Warnings } = await request().catch(async (error: unknown) => {
-    if (flags.pull !== "missing" || !isSwarmError(error, "NotFound") || !/no such image/i.test(error.message))
-      throw error;
+    if (flags.pull !== "missing" || !hasReason(error, "no-such-image")) throw error;
     const name = /[:@][^/]*$/.test(image) ? image : `${image}:latest`;
     if (flags.quiet !== true) warn(context, `Unable to find image '${name}' locally`);
     await pull(context, wanted);

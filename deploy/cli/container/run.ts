@@ -1,13 +1,19 @@
 // `tsswarm run` and `tsswarm start`.
 
 import type { Command } from "commander";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { reasonFields } from "../../../proto/base/reason.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { checkTerminal } from "../terminal.ts";
 import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attachAndWait } from "./attach.ts";
 import { createContainer } from "./create.ts";
 import { type CreateFlags, type CreateArguments, addCreateFlags, streamsOf } from "./flags/request.ts";
 import { changeEach } from "./lifecycle.ts";
+
+/** As in Docker: the executable is missing (127), or cannot be run (126). */
+const EXEC_EXIT_CODES: ReadonlyMap<unknown, number> = new Map(
+  Object.entries({ ENOENT: 127, EACCES: 126, EISDIR: 126 }),
+);
 
 export function addRun(command: Command, context: Context): void {
   addAttachFlags(addCreateFlags(command))
@@ -19,7 +25,7 @@ export function addRun(command: Command, context: Context): void {
       } catch (error) {
         if (!isSwarmError(error) || error.code === "Cancelled") throw error;
         warn(context, `tsswarm: ${failureText(error)}\n\nRun 'tsswarm run --help' for more information`);
-        context.exit(failureStatus(errorText(error)));
+        context.exit(EXEC_EXIT_CODES.get(reasonFields(error.reason, "exec-failed")?.errno) ?? 125);
       }
     });
 }
@@ -46,13 +52,6 @@ async function run(context: Context, wanted: CreateArguments & { readonly flags:
       starts: true,
       undo,
     });
-}
-
-/** Only the API's message tells whether the executable is missing (127) or cannot be run (126). */
-function failureStatus(message: string): number {
-  if (!message.includes("exec")) return 125;
-  if (/executable file not found|no such file or directory/.test(message)) return 127;
-  return /permission denied|is a directory/.test(message) ? 126 : 125;
 }
 
 export function addStart(command: Command, context: Context): void {

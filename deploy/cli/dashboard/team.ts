@@ -4,6 +4,7 @@ import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { CreateDashboardLinkResponse } from "../../../proto/gen/local.ts";
+import { isFromDaemon } from "../../client/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import type { StoredContext } from "../../client/contexts/parse.ts";
 import { resolveSelection } from "../../client/contexts/resolve.ts";
@@ -31,8 +32,7 @@ async function requestLink(context: Context, target: Target): Promise<CreateDash
     return await (await context.local()).createDashboardLink({}, { signal: context.signal });
   } catch (error) {
     const stored = contextOf(target);
-    const isOfOneManager =
-      isSwarmError(error, "FailedPrecondition", "Unavailable") && error.details["from"] === "daemon";
+    const isOfOneManager = isSwarmError(error, "FailedPrecondition", "Unavailable") && isFromDaemon(error);
     if (!isOfOneManager || stored.tls === undefined || stored.endpoints.length === 1) throw error;
     return requestFromEach(stored, context.signal);
   }

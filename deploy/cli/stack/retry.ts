@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isFromDaemon } from "../../client/errors.ts";
 import type { Context } from "../context.ts";
 
 const RETRY_TIMEOUT_MS = 60_000;
@@ -17,7 +18,7 @@ export async function withRetries<T>(context: Context, call: (onResponse: () => 
       return await call(() => Object.assign(contact, { wasMade: true, lostAt: undefined }));
     } catch (error) {
       if (!isSwarmError(error, "Unavailable", "Internal")) throw error;
-      contact.wasMade ||= error.details["from"] === "daemon";
+      contact.wasMade ||= isFromDaemon(error);
       contact.lostAt ??= context.now();
       if (!contact.wasMade || context.now() - contact.lostAt >= RETRY_TIMEOUT_MS) throw error;
       await sleep(RETRY_DELAY_MS);

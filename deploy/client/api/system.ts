@@ -3,6 +3,7 @@
 import type { ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
+import { olderWarningReason } from "../../../proto/model/older-reasons.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "../errors.ts";
@@ -48,11 +49,13 @@ export class SystemClient {
   async *events(
     range: TimeRange,
     filters: readonly Filter[],
-  ): AsyncGenerator<EventMessage | { readonly Warning: string }> {
+  ): AsyncGenerator<EventMessage | { readonly Warning: string; readonly Reason?: string | undefined }> {
     const query = { ...range, filters: filtersQuery(filters), extended: true };
     for await (const message of await (await this.#transports.http()).lines("GET /events", { query })) {
       if ("Error" in message) throw daemonError("Unavailable", message.Error);
-      yield message;
+      yield "Warning" in message
+        ? { ...message, Reason: message.Reason ?? olderWarningReason(message.Warning)?.code }
+        : message;
     }
   }
 

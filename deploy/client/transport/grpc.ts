@@ -1,12 +1,12 @@
 // The gRPC connection to the daemon. Each service's messages are loaded when its client is first used.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { hasReason, isSwarmError } from "../../../proto/base/errors.ts";
 import { rpcSocketOf } from "../../../proto/base/socket-links.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
 import { SocketChannel } from "../../../proto/rpc/direct/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { cannotConnect } from "../errors.ts";
+import { cannotConnect, daemonError } from "../errors.ts";
 
 export interface Connection {
   readonly local: () => Client<typeof LocalService>;
@@ -30,19 +30,12 @@ export function openConnection(path: string, sudoUser = ""): Connection {
 type Method = (request: unknown, options: unknown) => Promise<unknown> | AsyncIterable<unknown>;
 
 /** Wraps a client to send the user's name, mark the daemon's errors as such and explain an unreachable daemon. */
-function wrapClient<C extends object>(
-  client: C,
-  daemon: { readonly path: string; readonly peer: string },
-  user: string | undefined,
-): C {
-  const { path, peer } = daemon;
+function wrapClient<C extends object>(client: C, { path }: SocketChannel, user: string | undefined): C {
   const reword = (error: unknown): unknown => {
     if (!isSwarmError(error) || error.code === "Cancelled") return error;
-    // The daemon may report the same error for another node that it could not reach.
-    const missing = error.code === "Unavailable" && error.message.startsWith(`Cannot connect to ${peer}:`);
-    if (!missing)
-      return new SwarmError(error.code, error.message, { cause: error, details: { ...error.details, from: "daemon" } });
-    return cannotConnect(path, error);
+    // Without a cause, the error is the daemon's, about another node that it could not reach.
+    if (hasReason(error, "cannot-connect") && error.cause !== undefined) return cannotConnect(path, error);
+    return daemonError(error.code, error.message, { cause: error, reason: error.reason });
   };
   const reworded = async function* (stream: AsyncIterable<unknown>): AsyncGenerator {
     try {

@@ -8,6 +8,7 @@ import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { abortable, aborted } from "../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { REASON_HEADER, receivedReason } from "../../../proto/rpc/reason-header.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { Responses } from "../../docker/json/responses.ts";
 import { cannotConnect, daemonError } from "../errors.ts";
@@ -149,8 +150,12 @@ export class HttpTransport {
     const status = response.statusCode ?? 0;
     if (status < 400) return response;
     const body = await text(this.#piecesOf(response));
-    const message = body.startsWith("{") ? (JSON.parse(body) as { message: string }).message : response.statusMessage;
-    throw daemonError(CODES[status] ?? "FailedPrecondition", message ?? "", { status: String(status) });
+    const { message = "" } = body.startsWith("{")
+      ? (JSON.parse(body) as { message?: string })
+      : { message: response.statusMessage };
+    const code = CODES[status] ?? "FailedPrecondition";
+    const reason = receivedReason(response.headers[REASON_HEADER], code, message);
+    throw daemonError(code, message, { reason, details: { status: String(status) } });
   }
 
   async *#piecesOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {

@@ -10,6 +10,7 @@ import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { DiskLock, type LockFile } from "../../../proto/model/autolock/disk-lock.ts";
 import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
 import { raiseStateLevel } from "../host/state-level.ts";
@@ -20,6 +21,7 @@ const CREDENTIAL = "tsswarm-unlock-key";
 export function lockedError(): SwarmError {
   return preconditionError(
     'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsswarm swarm unlock" to unlock it.',
+    because("node-locked"),
   );
 }
 

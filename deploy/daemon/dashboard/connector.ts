@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { socketPair } from "../../../native/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorData } from "../../../proto/base/errors.ts";
 import type { UserAdmission } from "../remote/user-admission.ts";
 import type { ServerProcess } from "./server-process.ts";
 import type { Tickets } from "./tickets.ts";
@@ -31,7 +31,7 @@ export class Connector {
       to.send({ type: "connection", id }, await this.#open(ticket));
     } catch (error) {
       if (error instanceof AssertionError) throw error;
-      to.send({ type: "rejected", id, code: isSwarmError(error) ? error.code : "Internal", message: errorText(error) });
+      to.send({ type: "rejected", id, ...errorData(error) });
     } finally {
       this.#count(ticket, -1);
     }

@@ -9,6 +9,7 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { NodeLock } from "../autolock/node-lock.ts";
 import { removeClusterState } from "../addresses/config.ts";
 import { leaveWarning } from "./leave-warning.ts";
@@ -32,6 +33,7 @@ export function checkUnforcedLeave(manager: GroupManager | "locked" | undefined)
   if (manager === "locked")
     throw preconditionError(
       "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message.",
+      because("node-locked"),
     );
   if (manager !== undefined) throw preconditionError(leaveWarning(manager.status()));
 }

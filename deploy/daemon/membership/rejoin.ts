@@ -3,6 +3,7 @@
 
 import { type NodeIdentity, readRejoinSecret, rejoinCluster } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { SwarmJoinRequest } from "../../../proto/gen/local.ts";
 import { parseJoinToken } from "../../../proto/model/join-token.ts";
 import { tlsChannel } from "../../../proto/rpc/channel.ts";
@@ -28,7 +29,7 @@ export async function recertify(
     throw new SwarmError(
       "FailedPrecondition",
       `This node is already part of a swarm. Use "tsswarm swarm leave" to leave this swarm and join another one. It cannot rejoin under its ID: ${error.message}`,
-      { cause: error },
+      { cause: error, reason: because("already-in-cluster") },
     );
   }
 }

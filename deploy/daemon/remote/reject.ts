@@ -3,8 +3,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { SwarmError } from "../../../proto/base/errors.ts";
-import { statusOf } from "../http/server/errors.ts";
-import { json } from "../http/server/response.ts";
+import { errorResponse } from "../http/server/errors.ts";
 import { serializeResponse } from "../http/server/send.ts";
 
 /** Time to send the request and read the response. */
@@ -16,7 +15,7 @@ export function rejectConnection(socket: Socket, error: SwarmError, clock: Clock
     "close",
     clock.after(OPEN_MS_MAX, () => socket.destroy()),
   );
-  const response = json({ message: error.message }, error.code === "ResourceExhausted" ? 429 : statusOf(error));
+  const response = errorResponse(error, error.code === "ResourceExhausted" ? 429 : undefined);
   // Clients treat a response that precedes their request as a broken connection. Further input is discarded.
   socket.once("data", (first: Buffer) => {
     socket.end(serializeResponse(first.toString("latin1", 0, 5) === "HEAD " ? { ...response, body: "" } : response));

@@ -1,6 +1,6 @@
 // Creates, removes and prunes networks of both scopes. The gRPC and HTTP front ends call these functions, so they follow the same rules.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasReason, isSwarmError } from "../../../proto/base/errors.ts";
 import type {
   CreateNetworkRequest,
   CreateNetworkResponse,
@@ -12,7 +12,6 @@ import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { DeployStackRequest } from "../../../proto/gen/stacks.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
 import { isPredefined, networkPruneFilters } from "../../../proto/model/network/filters.ts";
-import { UNTIL_UPDATED } from "../../../proto/model/service/working-spec.ts";
 import { denied, limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import {
@@ -91,7 +90,7 @@ export async function removeClusterNetwork(
       return await control.removeNetwork(request, context);
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition") || tries === STOPPING.tries) throw error;
-      if (error.message.endsWith(UNTIL_UPDATED)) throw error;
+      if (hasReason(error, "needed-by-update")) throw error;
       const { services, tasks } = await control.getNetwork(request, context);
       if (services.length > 0 || tasks.some(({ serviceId }) => serviceId === "")) throw error;
     }

@@ -30,6 +30,8 @@ export interface EventList {
 export interface EventBatch extends EventList {
   /** All warnings so far. */
   readonly warnings: readonly string[];
+  /** Where the history starts. Any longer range has these, so they are not warnings. */
+  readonly notes: readonly string[];
   /** Older events are still being read. */
   readonly isLoading: boolean;
 }

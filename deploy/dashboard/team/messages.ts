@@ -2,7 +2,7 @@
 // own: it gets a connection only for a ticket, which the daemon issues when a user requests a link. The daemon imports
 // only these types.
 
-import type { ErrorCode } from "../../../proto/base/errors.ts";
+import type { ErrorData } from "../../../proto/base/errors.ts";
 
 /** In PEM format. */
 export interface Certificate {
@@ -40,7 +40,7 @@ export type DaemonMessage =
   | { readonly type: "revoke"; readonly ticket: string; readonly reason: string }
   /** Comes with a socket. */
   | { readonly type: "connection"; readonly id: number }
-  | { readonly type: "rejected"; readonly id: number; readonly code: ErrorCode; readonly message: string };
+  | ({ readonly type: "rejected"; readonly id: number } & ErrorData);
 
 export type ServerMessage =
   | { readonly type: "listening" }

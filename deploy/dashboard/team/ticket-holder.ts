@@ -47,7 +47,8 @@ export class TicketHolder {
     const dialing = this.#dialing.get(answer.id);
     this.#dialing.delete(answer.id);
     if (dialing === undefined) socket?.destroy();
-    else if (answer.type === "rejected") dialing.reject(daemonError(answer.code, answer.message));
+    else if (answer.type === "rejected")
+      dialing.reject(daemonError(answer.code, answer.message, { reason: answer.reason }));
     else if (socket === undefined) dialing.reject(new SwarmError("Unavailable", "the manager closed the connection"));
     else dialing.resolve(socket);
   }

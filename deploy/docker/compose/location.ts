@@ -1,7 +1,7 @@
 // Source locations in Compose files, and their format in errors and warnings. A mapping of the model stores the
 // locations of its keys under a symbol, which survives copying and merging and is not printed.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 
 export interface SourceLocation {
   /** The path as the user gave it. */
@@ -45,7 +45,7 @@ export function withErrorContext<T>(at: SourceLocation | undefined, what: string
     return work();
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw new SwarmError(error.code, withLocation(at, `${what}: ${error.message}`), { cause: error });
+    throw rewrap(error, withLocation(at, `${what}: ${error.message}`));
   }
 }
 

@@ -35,7 +35,7 @@ export interface CheckedResponses {
 export interface Responses extends CheckedResponses {
   "GET /containers/json": readonly ContainerSummary[];
   "GET /containers/{ref}/changes": readonly ChangedPath[] | null;
-  "GET /events": EventMessage | { readonly Warning: string } | { readonly Error: string };
+  "GET /events": EventMessage | { readonly Warning: string; readonly Reason?: string } | { readonly Error: string };
   "POST /images/create": ProgressMessage;
 }
 

@@ -1,7 +1,7 @@
 // Creates, lists, inspects and removes networks. Subnets, gateways and the VNI are allocated in the transaction that
 // creates the network, so the caller sees any allocation error.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type {
   CreateNetworkRequest,
@@ -128,7 +128,7 @@ export function dropNetwork(tx: WriteTx, id: string): void {
   if (isPredefined(network))
     throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
   const user = userOf(tx, id);
-  if (user !== undefined) throw new SwarmError("FailedPrecondition", `network ${name} is in use by ${user}`);
+  if (user !== undefined) throw preconditionError(`network ${name} is in use by ${user.text}`, user.reason);
   tx.networks.remove(id);
 }
 

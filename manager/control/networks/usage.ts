@@ -1,5 +1,6 @@
 // Finds the users of a network and counts its allocated addresses.
 
+import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { NetworkTask, SubnetUse } from "../../../proto/gen/control.ts";
 import { addressesOn, usesNetwork } from "../../../proto/model/network/users.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../proto/model/objects.ts";
@@ -34,20 +35,26 @@ export function networkTasks(view: ReadTx, networkId: string): readonly NetworkT
 }
 
 /** Describes a user that blocks the network's removal, such as "service web" or "task web.1". */
-export function userOf(view: ReadTx, networkId: string): string | undefined {
+export function userOf(
+  view: ReadTx,
+  networkId: string,
+): { readonly text: string; readonly reason?: Reason } | undefined {
   const service = view.services
     .all()
     .find(({ pendingDelete, spec }) => !pendingDelete && isOnNetwork(spec.task, networkId));
-  if (service !== undefined) return `service ${service.spec.name}`;
+  if (service !== undefined) return { text: `service ${service.spec.name}` };
   const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
-  if (updating !== undefined) return `service ${updating.spec.name} ${UNTIL_UPDATED}`;
+  if (updating !== undefined)
+    return { text: `service ${updating.spec.name} ${UNTIL_UPDATED}`, reason: because("needed-by-update") };
   const [task] = networkTasks(view, networkId);
   if (task?.serviceId === "")
-    return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;
-  if (task !== undefined) return `task ${task.name} (${task.id}), which has not stopped yet`;
+    return {
+      text: `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`,
+    };
+  if (task !== undefined) return { text: `task ${task.name} (${task.id}), which has not stopped yet` };
   // A service holds its virtual IP until the allocator releases it.
   const [holder] = view.services.byNetwork(networkId);
-  return holder === undefined ? undefined : `service ${holder.spec.name}, which still has an address there`;
+  return holder === undefined ? undefined : { text: `service ${holder.spec.name}, which still has an address there` };
 }
 
 /** Whether an unfinished update may still create a task with an earlier spec that uses the network. */

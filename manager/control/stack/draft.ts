@@ -1,7 +1,7 @@
 // A deployment being planned: its steps, and a copy of the cluster's objects to simulate them on. Nothing is stored.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
@@ -88,7 +88,7 @@ export class Draft {
         results.push(action(object));
       } catch (error) {
         if (!isSwarmError(error)) throw error;
-        throw new SwarmError(error.code, `${titleOf(object)}: ${error.message}`, { details: error.details });
+        throw rewrap(error, `${titleOf(object)}: ${error.message}`);
       }
       if (results.length % BATCH_SIZE === 0) await this.#options.clock.sleep(0, this.#options.signal);
     }

@@ -5,7 +5,7 @@ import type { Message } from "raft-ts";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { Random } from "../../../proto/base/random.ts";
@@ -16,9 +16,6 @@ import { type ReleaseInfo, THIS_RELEASE } from "../../../proto/model/levels.ts";
 import type { Member } from "../membership.ts";
 import { Outbox } from "./outbox.ts";
 import { messageToWire } from "./raft-wire.ts";
-
-/** Sent to a removed member, which matches this exact text. */
-export const REMOVED = "this manager was removed from the cluster's managers";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 2_000;
@@ -93,7 +90,7 @@ export class PeerStream {
       const error: unknown = ended.status === "rejected" ? ended.reason : undefined;
       if (error === signal.reason) return;
       this.#options.onLost();
-      if (isSwarmError(error, "PermissionDenied") && error.message === REMOVED) this.#options.onRemoved();
+      if (isSwarmError(error, "PermissionDenied") && hasReason(error, "manager-removed")) this.#options.onRemoved();
       this.#logOnce(errorText(error));
       await Promise.allSettled([clock.sleep(backoff.nextMs(), signal)]);
     }

@@ -4,6 +4,7 @@ import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type {
   RaftFrame,
   RaftFrameAck,
@@ -19,7 +20,6 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { THIS_RELEASE } from "../../../proto/model/levels.ts";
 import type { TransportReceiver } from "../transport.ts";
 import type { GrpcTransport } from "./grpc-transport.ts";
-import { REMOVED } from "./peer-stream.ts";
 import { messageFromWire } from "./raft-wire.ts";
 import { readSnapshot } from "./snapshot-stream.ts";
 
@@ -58,7 +58,7 @@ async function* takeMessages(
         admit({ transport, receiver, checkPeer }, part.value, context);
         closed = transport.opened(raftId);
       } else {
-        if (receiver.isRemoved(raftId)) throw new SwarmError("PermissionDenied", REMOVED);
+        if (receiver.isRemoved(raftId)) throw removedError();
         checkPeer(context.caller);
         transport.recordContact(raftId);
         if (part?.$case === "messages") receive({ receiver, logger }, { raftId, messages: part.value });
@@ -81,7 +81,7 @@ function admit(
   if (hello.addr.length > ADDR_LENGTH_MAX)
     throw new SwarmError("InvalidArgument", `invalid address: ${hello.addr.length} characters is too long`);
   const nodeId = nodeOf(context);
-  if (receiver.isRemoved(hello.raftId)) throw new SwarmError("PermissionDenied", REMOVED);
+  if (receiver.isRemoved(hello.raftId)) throw removedError();
   checkPeer(context.caller);
   transport.admit({ ...hello, nodeId });
 }
@@ -109,7 +109,7 @@ async function* takeSnapshot(
   const snapshot = await readSnapshot(untilAborted(parts, context.signal));
   const { from, to } = snapshot.message;
   transport.prove({ raftId: from, nodeId, to });
-  if (receiver.isRemoved(from)) throw new SwarmError("PermissionDenied", REMOVED);
+  if (receiver.isRemoved(from)) throw removedError();
   checkPeer(context.caller);
   await receiver.receiveSnapshot(snapshot, context.signal);
   yield {};
@@ -130,4 +130,9 @@ function nodeOf(context: CallContext): string {
   const { caller } = context;
   if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only managers can send Raft messages");
   return caller.nodeId;
+}
+
+function removedError(): SwarmError {
+  const message = "this manager was removed from the cluster's managers";
+  return new SwarmError("PermissionDenied", message, { reason: because("manager-removed") });
 }

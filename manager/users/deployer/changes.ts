@@ -46,7 +46,7 @@ export function checkService(review: Review, change: SpecChange, planned: ReadTx
       checkImages(review.original, review.user, spec);
     } catch (error) {
       if (!isSwarmError(error, "PermissionDenied")) throw error;
-      review.reject(error.message.replace(/^user \S+ \(\w+\)/, "the user"));
+      review.reject(`the user ${error.details["what"]}`);
     }
     review.about("the earlier version that it may return to", () => {
       for (const earlier of [fallback, restored].filter((each) => each !== undefined))

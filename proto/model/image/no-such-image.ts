@@ -1,19 +1,22 @@
 // The error for a missing image. Demo images get a hint, because they ship with tsswarm and are in no registry.
 
-import { SwarmError, isSwarmError } from "../../base/errors.ts";
+import { SwarmError, isSwarmError, rewrap } from "../../base/errors.ts";
+import { because } from "../../base/reason.ts";
 
 const DEMO = /^(docker\.io\/)?tsswarm\/demo(:|@|$)/;
 
 export function noSuchImage(ref: string): SwarmError {
   const hint = demoHint(ref);
-  return new SwarmError("NotFound", `No such image: ${ref}${hint === undefined ? "" : `; ${hint}`}`);
+  return new SwarmError("NotFound", `No such image: ${ref}${hint === undefined ? "" : `; ${hint}`}`, {
+    reason: because("no-such-image"),
+  });
 }
 
 /** Appends the hint to an error about a demo image. */
 export function withDemoHint(ref: string, error: unknown): unknown {
   const hint = demoHint(ref);
   if (hint === undefined || !isSwarmError(error)) return error;
-  return new SwarmError(error.code, `${error.message}; ${hint}`, { cause: error, details: error.details });
+  return rewrap(error, `${error.message}; ${hint}`);
 }
 
 /** Returns undefined unless `ref` is a demo image. */

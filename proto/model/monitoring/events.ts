@@ -1,11 +1,13 @@
 // The interface through which the daemon reads cluster events from its local manager. It needs no leader.
 
 import type { UnixMs } from "../../base/clock.ts";
+import type { Reason } from "../../base/reason.ts";
 import type { ClusterEvent } from "../../gen/events.ts";
 
 /** Explains a gap in the events. */
 export interface EventWarning {
   readonly warning: string;
+  readonly reason?: Reason | undefined;
 }
 
 export interface EventPeriod {

@@ -17,9 +17,11 @@ const ROLES: Readonly<Record<Permission, readonly UserRole[]>> = {
   admin: [UserRole.ADMIN],
 };
 
-/** A PermissionDenied error. `what` continues "user ci (deployer) ...". */
+/** A PermissionDenied error. `what` continues "user ci (deployer) ...", and is also in the details. */
 export function denied({ spec }: NormalizedUser, what: string): SwarmError {
-  return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`);
+  return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`, {
+    details: { what },
+  });
 }
 
 /** Throws PermissionDenied unless the user's role has the permission. `call` names the RPC or route. */

@@ -2,7 +2,7 @@
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { errorText, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { type Context, print } from "../../context.ts";
 
@@ -32,7 +32,7 @@ export async function step<T>(context: Context, name: keyof typeof STEPS, work: 
     context.signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
     const message = `step "${STEPS[name]}" failed: ${errorText(error)}\nIt is safe to run this command again.`;
-    throw new SwarmError(error.code, message, { cause: error });
+    throw rewrap(error, message);
   }
 }
 

@@ -1,6 +1,6 @@
 // Asks the daemon about a service's image: its digest (see agent/image/lookup/lookup.ts) and its VOLUME paths.
 
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { hasReason } from "../../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../../proto/gen/local.ts";
 import type { ImageVolumes, RegistryLogin, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
@@ -41,7 +41,7 @@ export async function lookUpImage(
     return found;
   } catch (error) {
     // Older daemons cannot resolve digests.
-    if (isSwarmError(error, "FailedPrecondition") && error.message.includes("does not know this call")) return UNPINNED;
+    if (hasReason(error, "unimplemented")) return UNPINNED;
     throw error;
   }
 }

@@ -2,7 +2,8 @@
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { LOCKED_MESSAGE } from "../../../../proto/model/autolock/locked.ts";
 import { type Endpoint, parseEndpoint } from "../../contexts/endpoint.ts";
 import { HttpTransport } from "../http.ts";
@@ -108,9 +109,8 @@ function open(
 }
 
 function probeFailure(url: string, error: unknown): unknown {
-  if (!isSwarmError(error) || error.message.startsWith("Cannot connect")) return error;
-  if (error.code === "Unauthenticated")
-    return new SwarmError(error.code, `${url} rejected the credentials: ${error.message}`, { cause: error });
+  if (!isSwarmError(error) || hasReason(error, "cannot-connect")) return error;
+  if (error.code === "Unauthenticated") return rewrap(error, `${url} rejected the credentials: ${error.message}`);
   return unreachable(url, error.cause === undefined ? error.message : describeTlsError(error.cause), error);
 }
 
@@ -127,5 +127,8 @@ async function firstOf(
 function combined(failures: readonly unknown[]): unknown {
   const rejected = failures.find((error) => isSwarmError(error, "Unauthenticated"));
   if (rejected !== undefined || failures.length === 1) return rejected ?? failures[0];
-  return new SwarmError("Unavailable", ["no manager is available:", ...failures.map(errorText)].join("\n  "));
+  const reason = because(failures.some((error) => hasReason(error, "no-leader")) ? "no-leader" : "cannot-connect");
+  return new SwarmError("Unavailable", ["no manager is available:", ...failures.map(errorText)].join("\n  "), {
+    reason,
+  });
 }

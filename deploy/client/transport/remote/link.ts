@@ -3,7 +3,8 @@
 import { Agent } from "node:http";
 import type { Duplex } from "node:stream";
 import { childSignal } from "../../../../proto/base/abort.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 
 /** Opens a connection to a daemon's Docker API, which is closed when `signal` aborts. Throws SwarmError. */
 export type Dial = (signal: AbortSignal) => Promise<Duplex>;
@@ -51,6 +52,8 @@ export function closeOnAbort(stream: Duplex, signal: AbortSignal): void {
   else signal.addEventListener("abort", close, { once: true });
 }
 
-export function unreachable(url: string, reason: string, cause?: unknown): SwarmError {
-  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at ${url}: ${reason}`, { cause });
+export function unreachable(url: string, why: string, cause?: unknown): SwarmError {
+  // Without a leader, managers reject users' new connections.
+  const reason = because(hasReason(cause, "no-leader") ? "no-leader" : "cannot-connect");
+  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at ${url}: ${why}`, { cause, reason });
 }

@@ -12,6 +12,7 @@ import { UNARY_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import type { CallOptions, Client, Method, Service } from "../../../../proto/rpc/methods.ts";
 import { END_OF_INPUT, requestEncoder } from "../../../../proto/rpc/request-stream.ts";
 import { cancelled, statusFromHeaders } from "../../../../proto/rpc/status.ts";
+import { daemonError } from "../../errors.ts";
 
 /** Returns an open session. Nothing of a call has been sent if it fails. */
 export type Connect = () => Promise<GrpcClient>;
@@ -23,7 +24,7 @@ export function reconnecting(peer: string, upgrade: () => Promise<Duplex>): Conn
     if (trailers["grpc-status"] === undefined) return lost("the call did not finish");
     const error = statusFromHeaders(trailers, peer);
     if (error === undefined || error.code === "Cancelled") return error;
-    return new SwarmError(error.code, error.message, { cause: error, details: { from: "daemon" } });
+    return daemonError(error.code, error.message, { cause: error, reason: error.reason });
   };
   let session: Promise<GrpcClient> | undefined;
   const open = async (): Promise<GrpcClient> => {

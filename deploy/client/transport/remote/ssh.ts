@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { abortable } from "../../../../proto/base/abort.ts";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { isOlderCommandUnknown } from "../../../../proto/model/older-reasons.ts";
 import type { SshEndpoint } from "../../contexts/endpoint.ts";
 import type { Env } from "../../contexts/selection.ts";
 import { SSH_FAILED, sshArguments } from "../ssh-arguments.ts";
@@ -113,7 +114,7 @@ function streamOf(child: ChildProcessWithoutNullStreams, url: string): Duplex {
 
 function explain(code: number, reason: string): string {
   if (code === NOT_FOUND) return `tsswarm is not installed there, or is not in the PATH of ssh commands (${reason})`;
-  if (code !== SSH_FAILED && /unknown command/.test(reason))
+  if (code !== SSH_FAILED && isOlderCommandUnknown(reason))
     return "tsswarm on that host is too old for remote clients: upgrade it";
   return reason;
 }

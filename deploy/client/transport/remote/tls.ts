@@ -6,6 +6,7 @@ import { isIP } from "node:net";
 import { type PeerCertificate, connect } from "node:tls";
 import { ADDRESS_ATTEMPT_MS } from "../../../../proto/base/address-attempt.ts";
 import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { USER_CA_NAME, USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
 import { LOCKED_CODE, LOCKED_MESSAGE } from "../../../../proto/model/autolock/locked.ts";
@@ -57,7 +58,7 @@ function unknownUserCa(url: string, { ca }: Credentials, error: unknown): SwarmE
   const why =
     "the cluster's user CA was replaced, all its users were removed, or that address is not one of its managers";
   const message = `Cannot connect to ${url} with these credentials: ${why}; ask an admin for a new context`;
-  return new SwarmError("Unauthenticated", message, { cause: error });
+  return new SwarmError("Unauthenticated", message, { cause: error, reason: because("cannot-connect") });
 }
 
 /** Throws Unauthenticated. A server would only close the connection. */

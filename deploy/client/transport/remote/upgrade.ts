@@ -3,7 +3,7 @@
 import type { Duplex } from "node:stream";
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
 import { HttpTransport } from "../http.ts";
 import { type Link, closeOnAbort } from "./link.ts";
 
@@ -26,7 +26,7 @@ async function orTooOld(upgraded: Promise<Duplex>, problem: string): Promise<Dup
   try {
     return await upgraded;
   } catch (error) {
-    if (!isSwarmError(error, "NotFound") || error.message !== "page not found") throw error;
+    if (!hasReason(error, "unimplemented")) throw error;
     throw new SwarmError("FailedPrecondition", `${problem}: upgrade tsswarm there and restart its daemon`, {
       cause: error,
     });

@@ -27,7 +27,7 @@ export class LimitedEvents {
       // Workers have no users, and never load the manager.
       const { visibleEvent, withoutCause } = await import("../../../../manager/index.ts");
       for await (const item of items) {
-        const shown = "warning" in item ? { warning: withoutCause(item.warning) } : visibleEvent(user, item);
+        const shown = "warning" in item ? { ...item, warning: withoutCause(item.warning) } : visibleEvent(user, item);
         if (shown !== undefined) yield shown;
       }
     } finally {

@@ -1,7 +1,7 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
 import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
-import { SwarmError, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason, invalid, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
 import {
   type ContainerConfig,
   type MachineOptions,
@@ -26,8 +26,8 @@ import { mountWarnings } from "./mount-warnings.ts";
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
 export const create: CheckedRoute<"POST /containers/create"> = (request, { components }) =>
   createContainer(request, components).catch((error: unknown) => {
-    const isOtherObject = isSwarmError(error, "NotFound") && /^(network |No such container: )/.test(error.message);
-    throw isOtherObject ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
+    const isOtherObject = isSwarmError(error) && hasReason(error, "no-such-network", "no-such-container");
+    throw isOtherObject ? rewrap(error, error.message, "InvalidArgument") : error;
   });
 
 async function createContainer(

@@ -40,7 +40,7 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
     const all = streamEvents(sources, { sinceMs, untilMs, withHistory }, signal);
     for await (const item of user === undefined ? all : gate.events.visible(user, all)) {
       if ("warning" in item) {
-        if (isExtended) yield noticeLine({ Warning: item.warning });
+        if (isExtended) yield noticeLine({ Warning: item.warning, Reason: item.reason?.code ?? "" });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);
     }
   }

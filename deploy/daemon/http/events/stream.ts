@@ -6,6 +6,7 @@ import { childSignal } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../proto/base/merge.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { printEarliestTimestamp } from "../../../../proto/base/timestamp.ts";
 import type { ClusterEvent } from "../../../../proto/gen/events.ts";
 import type {
@@ -45,7 +46,10 @@ export async function* streamEvents(
     const cluster = manager?.events();
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
-      yield { warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}` };
+      yield {
+        warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}`,
+        reason: because("history-start"),
+      };
     if (withHistory) yield* byTime(own, cluster?.past(requested, signal) ?? []);
     if (leftMs <= 0) return;
     const merge = new MergedStream<EventOrWarning>();

@@ -1,15 +1,26 @@
-// Maps errors to HTTP status codes.
+// Converts errors to HTTP responses. The status and the body are Docker's, and a header carries the reason.
 
-import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
+import {
+  type ErrorCode,
+  type SwarmErrorOptions,
+  errorText,
+  hasReason,
+  isSwarmError,
+} from "../../../../proto/base/errors.ts";
+import type { Reason } from "../../../../proto/base/reason.ts";
+import { REASON_HEADER, reasonHeader } from "../../../../proto/rpc/reason-header.ts";
+import { type BufferedResponse, json } from "./response.ts";
 
 /** For cases where Docker's status differs from the default for a SwarmError code. */
 export class HttpError extends Error {
   override readonly name = "HttpError";
   readonly status: number;
+  readonly reason: Reason | undefined;
 
-  constructor(status: number, message: string, options?: ErrorOptions) {
+  constructor(status: number, message: string, options?: Pick<SwarmErrorOptions, "cause" | "reason">) {
     super(message, options);
     this.status = status;
+    this.reason = options?.reason;
   }
 }
 
@@ -30,11 +41,18 @@ const STATUS: Readonly<Record<ErrorCode, number>> = {
 };
 
 /** Clients rely on 503 to detect that the node has the wrong swarm state for the request. */
-const WRONG_NODE =
-  /^(This node is (not a swarm manager|not part of a swarm|already part of a swarm)|Swarm is encrypted)/;
+export function isWrongNode(error: unknown): boolean {
+  return hasReason(error, "worker-node", "not-in-cluster", "already-in-cluster", "node-locked");
+}
 
-export function statusOf(error: unknown): number {
+function statusOf(error: unknown): number {
   if (error instanceof HttpError) return error.status;
   if (!isSwarmError(error)) return 500;
-  return WRONG_NODE.test(error.message) ? 503 : STATUS[error.code];
+  return isWrongNode(error) ? 503 : STATUS[error.code];
+}
+
+export function errorResponse(error: unknown, status: number = statusOf(error)): BufferedResponse {
+  const response = json({ message: errorText(error) }, status);
+  const reason = isSwarmError(error) || error instanceof HttpError ? error.reason : undefined;
+  return { ...response, headers: { ...response.headers, [REASON_HEADER]: reasonHeader(reason) } };
 }

@@ -1,5 +1,6 @@
 // Resolves a request's method and URL to a route and an API version.
 
+import { because } from "../../../../proto/base/reason.ts";
 import type { Route, Routes } from "../route.ts";
 import { HttpError } from "./errors.ts";
 import { Query } from "./query.ts";
@@ -35,7 +36,7 @@ export function createRouter(routes: Routes): Router {
       const ref = form.exec(target)?.[1];
       if (ref !== undefined) return { ...common, route, ref };
     }
-    throw new HttpError(404, "page not found");
+    throw new HttpError(404, "page not found", { reason: because("unimplemented") });
   };
 }
 

@@ -10,7 +10,7 @@ import type { Backend, Routes } from "../route.ts";
 import { type ApiResponse, json } from "./response.ts";
 import { readFields, readText } from "./body.ts";
 import { Connections } from "./connections.ts";
-import { HttpError, statusOf } from "./errors.ts";
+import { HttpError, errorResponse } from "./errors.ts";
 import { type Peer, eventAuthor } from "./peer.ts";
 import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
@@ -114,7 +114,7 @@ export class ApiServer {
     return this.#connections.during(socket, async (signal) => {
       const answer = await this.#dispatch(exchange, signal).catch((error: unknown) => {
         this.#logFailure(error, message, signal.aborted || socket.destroyed);
-        return json({ message: errorText(error) }, statusOf(error));
+        return errorResponse(error);
       });
       await exchange.send(answer, signal).catch((error: unknown) => {
         this.#logFailure(error, message, signal.aborted || socket.destroyed);

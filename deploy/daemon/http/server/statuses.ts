@@ -2,7 +2,7 @@
 
 import { type ErrorCode, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Route } from "../route.ts";
-import { HttpError, statusOf } from "./errors.ts";
+import { HttpError, isWrongNode } from "./errors.ts";
 
 export function withStatuses(statuses: Readonly<Partial<Record<ErrorCode, number>>>, route: Route): Route {
   return async (request, backend) => {
@@ -11,8 +11,8 @@ export function withStatuses(statuses: Readonly<Partial<Record<ErrorCode, number
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       const status = statuses[error.code];
-      const isWrongNode = error.code === "FailedPrecondition" && statusOf(error) === 503;
-      throw status === undefined || isWrongNode ? error : new HttpError(status, error.message, { cause: error });
+      if (status === undefined || isWrongNode(error)) throw error;
+      throw new HttpError(status, error.message, { cause: error, reason: error.reason });
     }
   };
 }

@@ -1,9 +1,8 @@
 // Turns a connection into a new one to any node's Docker API, through the leader and that node's agent session.
 
 import { abortable } from "../../../../proto/base/abort.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
-import { isUnimplemented } from "../../../../proto/rpc/status.ts";
 import type { Backend, Route } from "../route.ts";
 import { HttpError } from "../server/errors.ts";
 import type { ApiRequest } from "../server/request.ts";
@@ -34,7 +33,7 @@ async function viaLeader(request: ApiRequest, { control }: Backend, node: string
   // Releases the call even if the client disconnects before its output is read.
   signal.addEventListener("abort", () => void output.return().catch(() => undefined), { once: true });
   const started = await prefetchFirst(output).catch((error: unknown) => {
-    if (!isUnimplemented(error)) throw error;
+    if (!hasReason(error, "unimplemented")) throw error;
     const message = "reaching a node through a manager needs tsswarm 0.3.0 or later on the leader: upgrade it first";
     throw new SwarmError("FailedPrecondition", message, { cause: error });
   });

@@ -6,13 +6,14 @@ import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { DaemonClient } from "../../../client/client.ts";
+import { isFromDaemon } from "../../../client/errors.ts";
 import type { ClusterStatus } from "../../api/status.ts";
 import type { Access } from "../access.ts";
 import { Changes } from "./changes.ts";
 import { SharedConnection, childOfAll } from "./connection.ts";
 import type { Identity } from "./identity.ts";
 import { readPast } from "./past.ts";
-import { NO_RESPONSE, type Problem, isFromDaemon, problemOf } from "./problem.ts";
+import { NO_RESPONSE, type Problem, problemOf } from "./problem.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { watchCluster } from "./watch.ts";
 

@@ -1,6 +1,6 @@
 // Finds out which cluster a connection reaches, and as which user. Both calls need a quorum.
 
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { hasReason, isSwarmError } from "../../../../proto/base/errors.ts";
 import { ROLE_NAMES } from "../../../../proto/model/users/user.ts";
 import type { ViewContext } from "../handlers.ts";
 
@@ -29,7 +29,7 @@ export async function identify(
     const key = JSON.stringify([clusterId, id, spec.role, spec.stacks, spec.allow]);
     return { clusterId, user: spec.name, role: ROLE_NAMES[spec.role], key };
   } catch (error) {
-    const predatesUsers = isSwarmError(error, "FailedPrecondition") && error.message.includes("not know this call");
+    const predatesUsers = hasReason(error, "unimplemented");
     if (predatesUsers || isSwarmError(error, "NotFound")) return root;
     throw error;
   }

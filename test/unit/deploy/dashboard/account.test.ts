@@ -10,6 +10,7 @@ import { Budget } from "../../../../deploy/dashboard/server/cluster/budget.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
 import { watch } from "../../../../manager/control/streams/watch.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import type { WatchRequest } from "../../../../proto/gen/control.ts";
 import { addNode, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
@@ -79,7 +80,7 @@ test("a short interruption is not reported, and a long one keeps the last state 
   const [status, tasks] = [open<ClusterStatus>("status"), open("tasks")];
   const state = () => status.states.at(-1)?.value?.state;
   await pass(500);
-  daemon.error = new SwarmError("Unavailable", "the cluster has no leader");
+  daemon.error = new SwarmError("Unavailable", "the cluster has no leader", { reason: because("no-leader") });
   await pass(4_000);
   assert.equal(state(), "live");
   await addTask(store, "t2");

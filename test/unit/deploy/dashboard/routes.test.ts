@@ -9,6 +9,7 @@ import { ROUTE_VIEWS } from "../../../../deploy/dashboard/server/views/routes.ts
 import { routeProblems } from "../../../../deploy/dashboard/server/views/routes/problems.ts";
 import { currentRoutes } from "../../../../deploy/dashboard/server/views/routes/rows.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { ListRoutesResponse, RouteStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
@@ -109,7 +110,9 @@ test("the routes of all pages are shown with the first page's routers", async ()
 test("a past time and an older daemon show the stored routes, and an overview without routes makes no call", async () => {
   const unexpected = (): never => assert.fail("ListRoutes was called");
   const older = (): never => {
-    throw new SwarmError("FailedPrecondition", "the daemon does not know this call");
+    throw new SwarmError("FailedPrecondition", "the daemon does not know this call", {
+      reason: because("unimplemented"),
+    });
   };
   for (const each of [context(["a.test"], unexpected, true), context(["a.test"], older)]) {
     const routes = [{ name: "a.test", url: "", service: "web", port: 80, options: [] }];

@@ -11,6 +11,7 @@ import { type TestContext, test } from "node:test";
 import { aborted } from "../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { framed } from "../../../../proto/buildkit/messages.ts";
 import { unixChannel } from "../../../../proto/rpc/channel.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
@@ -19,7 +20,6 @@ import { Http2Request } from "../../../../proto/rpc/direct/request.ts";
 import { MESSAGE_BYTES_MAX } from "../../../../proto/rpc/limits.ts";
 import type { Client, Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
-import { isUnimplemented } from "../../../../proto/rpc/status.ts";
 
 const encode = (text: string): Buffer => Buffer.from(text);
 const decode = (bytes: Buffer): string => bytes.toString();
@@ -115,23 +115,24 @@ onBoth("a response over the limit is rejected", async (f) => {
   await assert.rejects(f.client.unary("go", { signal }), { code: "ResourceExhausted", message });
 });
 
-onBoth("errors keep their code and message, and follow the responses before them", async (f) => {
+onBoth("errors keep their code, message and reason, and follow the responses before them", async (f) => {
+  const reason = because("exec-failed", { errno: `${PRINTABLE}€` });
   await f.serve({
-    unary: (message) => Promise.reject(new SwarmError("NotLeader", message)),
+    unary: (message) => Promise.reject(new SwarmError("NotLeader", message, { reason })),
     async *stream(message) {
       yield await Promise.resolve("first");
-      throw new SwarmError("NotFound", message);
+      throw new SwarmError("NotFound", message, { reason });
     },
   });
   // The last one needs a CONTINUATION frame.
   for (const message of ["no", PRINTABLE, "€".repeat(4_096)]) {
-    await assert.rejects(f.client.unary(message, { signal }), { code: "NotLeader", message });
+    await assert.rejects(f.client.unary(message, { signal }), { code: "NotLeader", message, reason });
     const seen: string[] = [];
     const reading = Array.fromAsync(f.client.stream(message, { signal }), (each) => seen.push(each));
-    await assert.rejects(reading, { code: "NotFound", message });
+    await assert.rejects(reading, { code: "NotFound", message, reason });
     assert.deepEqual(seen, ["first"]);
   }
-  await assert.rejects(f.client.unknown("go", { signal }), isUnimplemented);
+  await assert.rejects(f.client.unknown("go", { signal }), { reason: because("unimplemented") });
   await assert.rejects(f.client.unary(1 as never, { signal }), { code: "Internal", message: /serialization failure/ });
 });
 

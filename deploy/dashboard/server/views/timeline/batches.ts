@@ -42,7 +42,7 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
   );
   const isShown = eventTest(query);
   const changed = new Notifier();
-  const warnings = new Set<string>();
+  const [warnings, notes] = [new Set<string>(), new Set<string>()];
   const state: { list: EventList; isLoading: boolean; failure?: { readonly error: unknown } } = {
     list: { events: [], isCut: false },
     isLoading: true,
@@ -58,7 +58,8 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
       filters,
     )) {
       if ("Warning" in message) {
-        if (warnings.size < WARNINGS_MAX) warnings.add(message.Warning);
+        const texts = message.Reason === "history-start" ? notes : warnings;
+        if (texts.size < WARNINGS_MAX) texts.add(message.Warning);
       } else if (!isShown(message)) continue;
       // One extra event remains, to show that the list is cut.
       else if (into.push(message) > 2 * EVENTS_MAX) into.splice(0, EVENTS_MAX);
@@ -95,7 +96,7 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
     const { isLoading, list } = state;
     const events = list.events.filter(({ key }) => !sent.has(key));
     sent = new Set(list.events.map(({ key }) => key));
-    yield { events, isCut: list.isCut, warnings: [...warnings], isLoading };
+    yield { events, isCut: list.isCut, warnings: [...warnings], notes: [...notes], isLoading };
     if (!isLoading && before !== "") return;
     await source.clock.sleep(BATCH_MS, source.signal);
   }

@@ -43,8 +43,6 @@ const RANGES = [
   ["7d", "7 days"],
   ["all", "All history"],
 ] as const;
-/** Any range that is longer than the history has this warning, so it is a footnote. */
-const isAboutReach = (warning: string): boolean => warning.includes("back to");
 
 export function TimelinePage(): VNode {
   const state = useEvents(useUrlQuery());
@@ -73,7 +71,7 @@ export function TimelinePage(): VNode {
   );
 }
 
-function EventCard({ error, events, isCut, isLoading, warnings }: Events): VNode {
+function EventCard({ error, events, isCut, isLoading, notes, warnings }: Events): VNode {
   const [before, setBefore] = useQuery("before");
   const [count, setCount] = useState(PORTION);
   const { choose } = useTimeChoice();
@@ -103,7 +101,7 @@ function EventCard({ error, events, isCut, isLoading, warnings }: Events): VNode
   return (
     <Card title="Events" actions={actions} isFlush>
       {error !== undefined && isConnected && <ErrorNotice error={error} />}
-      <Warnings texts={warnings.filter((warning) => !isAboutReach(warning))} />
+      <Warnings texts={warnings} />
       <EventDays events={events.slice(0, count)} pastMs={pastMs} onView={onView} />
       {isLoading && <Loading />}
       {!isLoading && error === undefined && events.length === 0 && (
@@ -126,9 +124,9 @@ function EventCard({ error, events, isCut, isLoading, warnings }: Events): VNode
           </button>
         </div>
       ) : (
-        warnings.filter(isAboutReach).map((warning) => (
-          <div key={warning} class="table-more">
-            Note: {warning}
+        notes.map((note) => (
+          <div key={note} class="table-more">
+            Note: {note}
           </div>
         ))
       )}

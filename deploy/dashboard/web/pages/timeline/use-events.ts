@@ -11,7 +11,7 @@ export interface Events extends EventBatch {
   readonly error?: Failure | undefined;
 }
 
-const EMPTY: Events = { events: [], isCut: false, warnings: [], isLoading: true };
+const EMPTY: Events = { events: [], isCut: false, warnings: [], notes: [], isLoading: true };
 /** Each query reads history, so typing must pause first. */
 const TYPING_MS = 300;
 

@@ -5,6 +5,7 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { RouteConfig_Tls, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import {
@@ -103,7 +104,9 @@ test("a router's error about a route is shown with the route", async () => {
 });
 
 test("an older daemon is named as the reason", async () => {
-  const control = scripted(new SwarmError("FailedPrecondition", "the daemon does not know this call"));
+  const control = scripted(
+    new SwarmError("FailedPrecondition", "the daemon does not know this call", { reason: because("unimplemented") }),
+  );
   const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
   const { err } = await runCommand(["route", "ls"], { control, local });
   assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/);
