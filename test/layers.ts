@@ -323,7 +323,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon/http",
     files: /^deploy\/daemon\/http\/(?!listeners\/)/,
-    may: /^(deploy\/daemon\/access\/|proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/(json|credentials)\/|daemon\/(services\/|settings\/options\.ts$)))/,
+    may: /^(deploy\/daemon\/access\/|proto\/|(agent|native)\/index\.ts$|deploy\/(version|client\/operations\/swarm\/|docker\/(json|credentials)\/|daemon\/(services\/|settings\/options\.ts$)))/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },

@@ -45,6 +45,11 @@ export function isTransient(error: unknown): error is SwarmError {
   return isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded", "Cancelled", "Internal");
 }
 
+/** An `outageError` that says what becomes of the work. */
+export function lostContact(outlook: string): (last: SwarmError) => SwarmError {
+  return (cause) => new SwarmError("Unavailable", `lost contact with the managers; ${outlook}`, { cause });
+}
+
 export async function retry<T>(client: Waiter, call: () => Promise<T>, options: OutageOptions = {}): Promise<T> {
   return (await poll(client, { ...options, read: call, everyMs: 0 }, (value) => ({ value }))).value;
 }

@@ -24,3 +24,8 @@ export type OnProgress<Event extends { readonly kind: string } = never> = (event
 export function reportWarnings(onProgress: OnProgress, messages: Iterable<string>): void {
   for (const message of messages) onProgress({ kind: "warning", message });
 }
+
+/** For warnings that the daemon sends without a label. */
+export function reportLabeled(onProgress: OnProgress, messages: readonly string[]): void {
+  for (const message of messages) onProgress({ kind: "warning", message: `WARNING: ${message}` });
+}

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { normalizeNode } from "../../../proto/model/objects.ts";
+import { nodeRef } from "../../client/operations/node/ref.ts";
 import { nodeJson } from "../../docker/json/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
@@ -9,14 +10,12 @@ import { FORMAT_HELP, addSwitch, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { type AddOptions, addFlags } from "./add/options.ts";
-import { drainNodes } from "./drain.ts";
+import { drain } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
 import { listNodeTasks } from "./ps.ts";
-import { nodeRef } from "../../client/operations/node/ref.ts";
-import { changeRoles } from "./role.ts";
 import { tunnelEntries } from "./tunnel.ts";
-import { updateNode } from "./update.ts";
+import { changeRoles, update } from "./update.ts";
 
 export function addNode(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
@@ -95,7 +94,7 @@ export function addNode(command: Command, context: Context, words?: readonly str
     .option("--label-add <list>", 'Add or update a node label ("key=value")', collect)
     .option("--label-rm <list>", "Remove a node label if exists", collect)
     .option("--role <string>", 'Role of the node ("worker", "manager")')
-    .action((ref: string, options: Parameters<typeof updateNode>[2]) => updateNode(context, ref, options));
+    .action((ref: string, options: Parameters<typeof update>[2]) => update(context, ref, options));
 
   command
     .command("drain")
@@ -105,7 +104,7 @@ export function addNode(command: Command, context: Context, words?: readonly str
     .option("--move-volumes", "Copy the tasks' volumes to other nodes, so that tasks with data can move too")
     .option("--plan", "Show what would happen to each task without changing anything")
     .option("--wait", "Wait until the tasks run on other nodes, and fail if any cannot")
-    .action((refs: readonly string[], options: Parameters<typeof drainNodes>[2]) => drainNodes(context, refs, options));
+    .action((refs: readonly string[], options: Parameters<typeof drain>[2]) => drain(context, refs, options));
 
   command
     .command("promote")

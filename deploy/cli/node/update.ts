@@ -1,52 +1,40 @@
-// `tsswarm node update`.
+// `tsswarm node update`, `promote` and `demote`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { ENCRYPTION } from "../../../proto/model/network/features.ts";
+import { NodeRole } from "../../../proto/gen/specs.ts";
+import { HELD_KEY_ADVICE } from "../../../proto/model/ca-rotation.ts";
+import { type NodeUpdate, setNodeRole, updateNode } from "../../client/operations/node/update.ts";
 import { type Context, print, warn } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { labelsOf } from "../options.ts";
+import { printing } from "../progress.ts";
+import { forEachRef } from "../refs.ts";
 import { availabilityOf } from "../swarm/swarm.ts";
-import { changeNode } from "./change.ts";
-import { drainWarnings } from "./drain.ts";
 
-export async function updateNode(
-  context: Context,
-  ref: string,
-  options: {
-    readonly availability?: string;
-    readonly labelAdd?: readonly string[];
-    readonly labelRm?: readonly string[];
-    readonly relay?: boolean;
-    readonly role?: string;
-  },
-): Promise<void> {
+interface Options extends Pick<NodeUpdate, "labelRm" | "relay"> {
+  readonly availability?: string;
+  readonly labelAdd?: readonly string[];
+  readonly role?: string;
+}
+
+export async function update(context: Context, ref: string, options: Options): Promise<void> {
   const availability = options.availability === undefined ? undefined : availabilityOf(options.availability);
   const role = options.role === undefined ? undefined : roleOf(options.role);
-  if (options.relay === true) await requireFeature(context, ENCRYPTION);
-  const added = labelsOf(options.labelAdd);
-  const ofDrain =
-    availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, [ref], { force: false }) : [];
-  const { warnings } = await changeNode(context, { ref, warns: true }, ({ spec }) => {
-    const labels = { ...spec.labels };
-    for (const key of options.labelRm ?? []) {
-      if (!(key in labels)) throw new SwarmError("NotFound", `key ${key} doesn't exist in node's labels`);
-      Reflect.deleteProperty(labels, key);
-    }
-    return {
-      labels: { ...labels, ...added },
-      availability: availability ?? spec.availability,
-      role: role ?? spec.role,
-      relay: options.relay,
-      // Setting the availability clears an earlier forced drain.
-      drainForce: availability === undefined && spec.drainForce,
-      // The leader keeps it while the drain lasts. Sending it would retry failed moves.
-      drainMovesVolumes: undefined,
-    };
-  });
-  for (const warning of ofDrain) warn(context, warning);
-  for (const warning of warnings) if (!ofDrain.includes(warning)) warn(context, `WARNING: ${warning}`);
+  const labelAdd = labelsOf(options.labelAdd);
+  await updateNode(context, { ...options, ref, availability, role, labelAdd }, printing(context));
   print(context, ref);
+}
+
+/** Changes the nodes in order. A failure is reported and does not stop the others. */
+export function changeRoles(context: Context, refs: readonly string[], role: "manager" | "worker"): Promise<void> {
+  return forEachRef(context, refs, async (ref) => {
+    const isChanged = await setNodeRole(context, { ref, role: roleOf(role) }, printing(context));
+    if (!isChanged) print(context, `Node ${ref} is already a ${role}.`);
+    else if (role === "manager") print(context, `Node ${ref} promoted to a manager in the swarm.`);
+    else {
+      print(context, `Manager ${ref} demoted in the swarm.`);
+      warn(context, `Node ${ref} ${HELD_KEY_ADVICE}`);
+    }
+  });
 }
 
 export function roleOf(text: string): NodeRole {

@@ -11,8 +11,8 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { readContent } from "./content.ts";
-import { type SetOptions, setFile } from "./set.ts";
 import { columnsOf, fileRow, prettyFile } from "./format.ts";
+import { type SetOptions, setContent } from "./set.ts";
 
 interface CreateOptions {
   readonly label?: readonly string[];
@@ -53,7 +53,7 @@ function addWrites(command: Command, context: Context, noun: FileKindName): void
     .option("-d, --detach", "Exit immediately instead of waiting for the services to converge")
     .option("-q, --quiet", "Suppress progress output")
     .action(async (ref: string, path: string | undefined, options: SetOptions) =>
-      setFile(context, { kind, ref, data: await read(path) }, options),
+      setContent(context, { kind, ref, data: await read(path) }, options),
     );
 
   command

@@ -1,15 +1,16 @@
 // `tsswarm secret set` and `config set`: stores the new content, then waits for the services that the managers update.
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { count } from "../../../proto/base/count.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
-import type { FileRequest, SetFileRequest } from "../../../proto/gen/files.ts";
-import { normalizeFile, normalizeService } from "../../../proto/model/objects.ts";
+import type { SetFileRequest } from "../../../proto/gen/files.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
-import { count } from "../../../proto/base/count.ts";
+import { retry } from "../../client/follow.ts";
+import { currentService } from "../../client/operations/service/change.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
-import { untilApplied } from "../../client/operations/route/wait.ts";
+import { type FileStored, setFile } from "../../client/operations/set-file.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
+import { printing } from "../progress.ts";
 import { showProgress } from "../service/progress.ts";
 
 export interface SetOptions {
@@ -17,37 +18,20 @@ export interface SetOptions {
   readonly quiet?: boolean;
 }
 
-const POLL_MS = 50;
 const WATCHES_MAX = 32;
 
 /** Exits with 1 if a service fails to converge, but still waits for the others. */
-export async function setFile(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  const { file, routedServiceIds, serviceIds, unchanged, warnings } = await control.setFile(request, { signal });
-  const { current, id, spec } = normalizeFile(file);
-  const { length } = serviceIds;
-  const updates = length === 0 ? "" : `; updating ${count(length, "service")}`;
-  print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
-  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
-  if (options.detach !== true)
-    await untilApplied(context, { serviceIds: routedServiceIds }, ({ message }) => warn(context, message));
-  if (length === 0) return;
-  await untilInSpecs(context, { kind: request.kind, ref: id });
-  if (options.detach === true) return;
+export async function setContent(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
+  const { detach = false, quiet = false } = options;
+  const show = printing<FileStored>(context, ({ name, serviceIds: { length }, unchanged, version }) => {
+    const updates = length === 0 ? "" : `; updating ${count(length, "service")}`;
+    print(context, `${name} ${unchanged ? "is unchanged" : "is now"} at version ${version}${updates}`);
+  });
+  const serviceIds = await setFile(context, { ...request, detach }, show);
+  if (detach) return;
   const watches = new Semaphore(WATCHES_MAX);
-  const shown = { quiet: options.quiet === true, isAlone: length === 1 };
-  await Promise.all(serviceIds.map((serviceId) => watches.run(() => waitFor(context, serviceId, shown), signal)));
-}
-
-/**
- * Waits until the services' specs use the new version. Before that, a service would seem converged, and a rollback
- * would revert the previous change.
- */
-async function untilInSpecs(context: Context, request: FileRequest): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  while (normalizeFile((await control.getFile(request, { signal })).file).toUpdate.length > 0) await sleep(POLL_MS);
+  const shown = { quiet, isAlone: serviceIds.length === 1 };
+  await Promise.all(serviceIds.map((id) => watches.run(() => waitFor(context, id, shown), context.signal)));
 }
 
 async function waitFor(
@@ -58,9 +42,7 @@ async function waitFor(
   const { signal } = context;
   let name = serviceId;
   try {
-    const { spec, updateStatus } = normalizeService(
-      await (await context.control()).getService({ ref: serviceId }, { signal }),
-    );
+    const { spec, updateStatus } = await retry(context, () => currentService(context, serviceId));
     name = spec.name;
     if (!isJob(spec))
       await showProgress(context, { quiet: quiet || !isAlone }, (on) => convergeService(context, { serviceId }, on));

@@ -9,10 +9,10 @@ import { checkAcmeDns } from "../../../proto/model/routes/acme-dns.ts";
 import { ACME_CA_BYTES_MAX, checkAcme, checkEabKey } from "../../../proto/model/routes/acme.ts";
 import { ACME_DNS, ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
 import { parseHost } from "../../../proto/model/routes/hosts.ts";
-import { type Context, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
+import { changeCluster } from "../../client/operations/swarm/change.ts";
+import { type Context, warn } from "../context.ts";
 import { collect } from "../options.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
 
 export interface AcmeOptions {
@@ -104,18 +104,14 @@ function readDns({ acmeDnsDomain, acmeDnsJob, acmeDnsResolver }: AcmeOptions): P
 
 export async function changeAcme(context: Context, change: AcmeChange | undefined): Promise<void> {
   if (change === undefined) return;
-  const { signal } = context;
-  const control = await context.control();
-  const { spec: after } = await retryOnConflict(async () => {
-    const { meta, spec = ClusterSpec.create() } = await control.getCluster({}, { signal });
+  const { after } = await changeCluster(context, ({ spec = ClusterSpec.create() }) => {
     const dns = { ...AcmeDns.create(), ...spec.acme?.dns, ...change.dns };
     checkAcmeDns(dns);
     // An older leader rejects even empty DNS settings.
     const hasDns = dns.job !== "" || spec.acme?.dns !== undefined;
     const acme = { ...AcmeConfig.create(), ...spec.acme, ...change.settings, dns: hasDns ? dns : undefined };
-    const request = { version: meta?.version ?? 0, spec: { ...spec, acme }, acmeEabKey: change.eabKey };
-    return control.updateCluster({ ...request, rotateWorkerToken: false, rotateManagerToken: false }, { signal });
+    return { spec: { ...spec, acme }, acmeEabKey: change.eabKey };
   });
-  if (after?.acme?.agreeTos === false)
+  if (after.spec?.acme?.agreeTos === false)
     warn(context, "ACME stays off until you agree to the CA's terms of service with --acme-agree-tos.");
 }

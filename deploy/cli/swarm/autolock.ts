@@ -1,18 +1,18 @@
 // `tsswarm swarm unlock` and `unlock-key`, and what `--autolock` prints. The texts are Docker's.
 
 import type { Command } from "commander";
-import { systemClock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { GetUnlockKeyResponse } from "../../../proto/gen/autolock.ts";
 import { InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
-import { pendingWarning, untilRewrapped } from "../../../proto/model/autolock/rewrap-wait.ts";
+import { requireFeature } from "../../client/compatibility.ts";
+import { retry } from "../../client/follow.ts";
+import { pendingWarning, untilRewrapped } from "../../client/operations/swarm/autolock.ts";
+import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { type Context, print, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { promptLine } from "../registry/prompt.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { readContent } from "../secrets/content.ts";
 
 export function addAutolockCommands(command: Command, context: Context): void {
@@ -27,11 +27,11 @@ export function addAutolockCommands(command: Command, context: Context): void {
     .option("--rotate", "Rotate the unlock key")
     .action(async ({ quiet, rotate }: { readonly quiet?: true; readonly rotate?: true }) => {
       await requireFeature(context, AUTOLOCK);
-      if (rotate) await rotateKey(context);
+      if (rotate) await changeCluster(context, () => ({ rotateUnlockKey: true }));
       if (rotate && !quiet) print(context, "Successfully rotated manager unlock key.\n");
       const status = await (rotate ? readAfterChange(context) : readStatus(context));
       if (status.key !== "") print(context, quiet ? status.key : unlockKeyText(status.key));
-      warnOfPending(context, rotate ? await untilApplied(context) : status);
+      warnOfPending(context, rotate ? await untilRewrapped(() => readStatus(context), context) : status);
       if (status.key === "") throw preconditionError("no unlock key is set");
     });
 }
@@ -52,7 +52,7 @@ export function unlockKeyText(key: string): string {
 export async function reportAutolock(context: Context): Promise<void> {
   const { key } = await readAfterChange(context);
   if (key !== "") print(context, unlockKeyText(key));
-  warnOfPending(context, await untilApplied(context));
+  warnOfPending(context, await untilRewrapped(() => readStatus(context), context));
 }
 
 async function unlock(context: Context): Promise<void> {
@@ -69,30 +69,16 @@ async function unlock(context: Context): Promise<void> {
   await local.swarmUnlock({ key }, { signal });
 }
 
-async function rotateKey(context: Context): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  await retryOnConflict(async () => {
-    const version = (await control.getCluster({}, { signal })).meta?.version ?? 0;
-    const request = { version, spec: undefined, rotateWorkerToken: false, rotateManagerToken: false };
-    await control.updateCluster({ ...request, rotateUnlockKey: true }, { signal });
-  });
-}
-
 async function readStatus(context: Context): Promise<GetUnlockKeyResponse> {
   return (await context.control()).getUnlockKey({}, { signal: context.signal });
 }
 
 /** The managers switch to a new key whether or not anyone has seen it. */
 function readAfterChange(context: Context): Promise<GetUnlockKeyResponse> {
-  return readStatus(context).catch((error: unknown) => {
+  return retry(context, () => readStatus(context)).catch((error: unknown) => {
     warn(context, "WARNING: the change is stored. Run `tsswarm swarm unlock-key` before any manager restarts.");
     throw error;
   });
-}
-
-function untilApplied(context: Context): Promise<GetUnlockKeyResponse> {
-  return untilRewrapped(() => readStatus(context), { clock: systemClock, signal: context.signal });
 }
 
 function warnOfPending(context: Context, status: GetUnlockKeyResponse): void {

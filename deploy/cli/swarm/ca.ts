@@ -1,19 +1,19 @@
 // `tsswarm swarm ca`: prints and rotates the root CA, and replaces the user CA.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { Cluster } from "../../../proto/gen/objects.ts";
-import { CA_ROTATION, checkRotationAccepted } from "../../../proto/model/ca-rotation.ts";
+import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { normalizeCluster } from "../../../proto/model/objects.ts";
+import { rotateCa } from "../../client/operations/swarm/ca.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { addUnsupportedFlags, validatedBy } from "../options.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
+import { Screen } from "../screen.ts";
 import { readContent } from "../secrets/content.ts";
-import { untilRotated } from "./ca-progress.ts";
+import { progressLines } from "./ca-progress.ts";
 import { changedCluster } from "./update.ts";
 
 interface CaOptions {
@@ -49,7 +49,6 @@ export function addCa(command: Command, context: Context): void {
 }
 
 function checkFlags({ caCert, caKey, certExpiry, rotate: isRotating, rotateUserCa: isForUsers }: CaOptions): void {
-  const invalid = (message: string): SwarmError => new SwarmError("InvalidArgument", message);
   for (const [flag, value] of Object.entries({ "--ca-cert": caCert, "--ca-key": caKey, "--cert-expiry": certExpiry }))
     if (value !== undefined && isRotating !== true)
       throw invalid(`\`${flag}\` flag requires the \`--rotate\` flag to update the CA`);
@@ -67,8 +66,7 @@ async function show(context: Context): Promise<void> {
 }
 
 async function rotate(context: Context, options: CaOptions): Promise<void> {
-  const { signal } = context;
-  const { certExpiry, quiet = false } = options;
+  const { certExpiry, detach = false, quiet = false } = options;
   const read = async (path: string | undefined, what: string): Promise<string> =>
     path === undefined
       ? ""
@@ -76,34 +74,17 @@ async function rotate(context: Context, options: CaOptions): Promise<void> {
           .toString()
           .trim();
   const caCertPem = await read(options.caCert, "CA certificate");
-  const rotateRoot = { caCertPem, caKeyPem: await read(options.caKey, "CA key"), forceRotate: 0 };
-  await requireFeature(context, CA_ROTATION);
-  const control = await context.control();
-  const [before, after] = await retryOnConflict(async () => {
-    const found = normalizeCluster(await control.getCluster({}, { signal }));
-    const spec = certExpiry === undefined ? undefined : changedCluster(found.spec, { certExpiry });
-    const request = { version: found.meta.version, spec, rotateWorkerToken: false, rotateManagerToken: false };
-    // The rotation to wait for may end at any moment, and must not be followed by another.
-    const isResumed = found.rootCa.rotation !== undefined;
-    if (isResumed && spec === undefined && caCertPem === "") return [found, found];
-    return [found, normalizeCluster(await control.updateCluster({ ...request, rotateRoot }, { signal }))];
+  const caKeyPem = await read(options.caKey, "CA key");
+  const edit = certExpiry === undefined ? undefined : (spec: ClusterSpec) => changedCluster(spec, { certExpiry });
+  const screen = new Screen(context);
+  const { cluster, isChanged } = await rotateCa(context, { caCertPem, caKeyPem, edit, detach }, (event) => {
+    if (event.kind === "resumed") warn(context, "A rotation is already in progress; no other is started.");
+    else if (event.kind === "rotation" && !quiet) screen.show(progressLines(event.rootCa, event.nodes));
   });
-  checkRotationAccepted(rotateRoot, { before: before.rootCa, after: after.rootCa });
-  const isUnchanged =
-    before.rootCa.rotation === undefined &&
-    after.rootCa.rotation === undefined &&
-    before.rootCa.caDigest === after.rootCa.caDigest;
-  if (isUnchanged) warn(context, "This certificate is already the root CA.");
-  else if (before.rootCa.rotation !== undefined)
-    warn(context, "A rotation is already in progress; no other is started.");
-  if (options.detach === true) {
-    if (!isUnchanged) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
-    return;
-  }
-  const rotated = isUnchanged ? after : await untilRotated(context, quiet);
-  if (!quiet) print(context, rootPem(rotated));
-  if (!isUnchanged)
-    warn(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
+  if (!quiet && !detach) print(context, rootPem(cluster));
+  if (!isChanged) warn(context, "This certificate is already the root CA.");
+  else if (detach) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
+  else warn(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
 }
 
 async function rotateUserCa(context: Context): Promise<void> {

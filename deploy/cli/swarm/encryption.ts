@@ -3,9 +3,10 @@
 import type { Command } from "commander";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { untilTunnelConfigured } from "../../client/operations/swarm/tunnel.ts";
 import { type Context, print } from "../context.ts";
 import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
-import { untilTunnelApplied } from "./tunnel-wait.ts";
+import { leaveInBackground } from "../progress.ts";
 
 export interface EncryptionOptions {
   readonly encryptDataPath?: boolean | undefined;
@@ -37,14 +38,12 @@ export async function untilEncryptionApplied(context: Context, options: Encrypti
   const { encryptDataPath, tunnelPort } = options;
   if (encryptDataPath === undefined && tunnelPort === undefined) return;
   const isOn = encryptDataPath === true;
-  const isApplied = await untilTunnelApplied(context, {
-    what: "the setting",
-    meanwhile: `Until they return, containers that still run there ${isOn ? "may send in clear" : "use the old setting"}.`,
-    isDone: ({ applied, entry }) => applied && (!isOn || entry !== undefined),
-    // A new cluster is created before its node has reported.
-    obstacle: ({ problem, support }) => (isOn && support !== undefined ? problem : ""),
-  });
-  if (isApplied && isOn) print(context, "All overlay traffic between nodes is encrypted.");
+  try {
+    await untilTunnelConfigured(context, { isOn });
+    if (isOn) print(context, "All overlay traffic between nodes is encrypted.");
+  } catch (error) {
+    leaveInBackground(context, error, "Use `tsswarm swarm tunnel-key` to check progress.");
+  }
 }
 
 function port(text: string): number {

@@ -5,9 +5,9 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import { USES_MAX } from "../../../proto/model/stored-join-token.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { type Context, print } from "../context.ts";
 import { collect, labelsOf, parseIntegerFlag } from "../options.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { createJoinToken } from "./stored-tokens.ts";
 
 type Role = "worker" | "manager";
@@ -77,13 +77,8 @@ async function temporaryToken(context: Context, role: Role, options: Options): P
 }
 
 async function permanentToken(context: Context, role: Role, { rotate = false }: Options): Promise<Shown> {
-  const { signal } = context;
-  const control = await context.control();
-  const rotated = { spec: undefined, rotateWorkerToken: role === "worker", rotateManagerToken: role === "manager" };
-  const cluster = await retryOnConflict(async () => {
-    const found = await control.getCluster({}, { signal });
-    return rotate ? control.updateCluster({ version: found.meta?.version ?? 0, ...rotated }, { signal }) : found;
-  });
+  const rotated = { rotateWorkerToken: role === "worker", rotateManagerToken: role === "manager" };
+  const { after: cluster } = await changeCluster(context, () => (rotate ? rotated : undefined));
   const token = (role === "worker" ? cluster.rootCa?.joinTokenWorker : cluster.rootCa?.joinTokenManager) ?? "";
   if (token === HIDDEN) throw new SwarmError("PermissionDenied", "reading a join token requires the admin role");
   return { token, note: rotate ? `Successfully rotated ${role} join token.` : undefined };

@@ -2,14 +2,16 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
 import { ENCRYPTION } from "../../../proto/model/network/features.ts";
-import { type Context, print, warn } from "../context.ts";
 import { requireFeature } from "../../client/compatibility.ts";
+import { changeCluster } from "../../client/operations/swarm/change.ts";
+import { failureOf, untilTunnelKeysRotated } from "../../client/operations/swarm/tunnel.ts";
+import { type Context, print, warn } from "../context.ts";
 import { table } from "../format/table.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
-import { failureOf, untilTunnelApplied } from "./tunnel-wait.ts";
+import { leaveInBackground } from "../progress.ts";
 
 export function addTunnelKey(command: Command, context: Context): void {
   command
@@ -47,21 +49,15 @@ function statusOf({ applied, down, entry, error, problem }: NodeTunnel): string 
 }
 
 async function rotateKeys(context: Context, { detach }: { readonly detach: boolean }): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  await retryOnConflict(async () => {
-    const version = (await control.getCluster({}, { signal })).meta?.version ?? 0;
-    const tokens = { rotateWorkerToken: false, rotateManagerToken: false };
-    await control.updateCluster({ version, spec: undefined, ...tokens, rotateTunnelKeys: true }, { signal });
-  });
+  await changeCluster(context, () => ({ rotateTunnelKeys: true }));
   print(context, "Rotating the tunnel keys.");
   if (detach) return;
-  const isComplete = await untilTunnelApplied(context, {
-    what: "the key rotation",
-    meanwhile: "Until they return, their old keys stay valid, and containers that still run there may be cut off.",
-    isDone: ({ entry }) => entry?.rotateKey === false,
-    progress: ({ entry, name }) => `${name}: ${entry?.publicKey ?? ""}`,
-    skips: ({ problem }) => problem !== "",
-  });
-  if (isComplete) print(context, "Tunnel keys rotated.");
+  try {
+    await untilTunnelKeysRotated(context, ({ node }) =>
+      print(context, sanitizeText(`${node.name}: ${node.entry?.publicKey ?? ""}`)),
+    );
+    print(context, "Tunnel keys rotated.");
+  } catch (error) {
+    leaveInBackground(context, error, "Use `tsswarm swarm tunnel-key` to check progress.");
+  }
 }

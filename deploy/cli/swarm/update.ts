@@ -2,26 +2,27 @@
 
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
-import { type VolumePolicy, ClusterSpec } from "../../../proto/gen/specs.ts";
+import type { Cluster } from "../../../proto/gen/objects.ts";
+import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
 import { checkRequests } from "../../client/compatibility.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { untilServed } from "../../client/operations/route/wait.ts";
+import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { type Context, print, warn } from "../context.ts";
 import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
-import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
 import { showProgress } from "../service/progress.ts";
-import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
-import { type DefaultLogOptions, addDefaultLogFlags, defaultLogOf, warnOfDefaultLogFlags } from "./default-log.ts";
+import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
 import { type AcmeOptions, addAcmeFlags, changeAcme, readAcme } from "./acme.ts";
 import { reportAutolock } from "./autolock.ts";
-import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
+import { type DefaultLogOptions, addDefaultLogFlags, defaultLogOf, warnOfDefaultLogFlags } from "./default-log.ts";
 import { type EncryptionOptions, addEncryptionFlags, encryptionOf, untilEncryptionApplied } from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
-import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
-import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
+import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
+import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 import { type RouterOptions, addRouterFlags, changedRouter, untilRouterFlagsApplied } from "./router.ts";
+import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
+import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
@@ -152,19 +153,13 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
 }
 
 export async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  const { addressPools } = await retryOnConflict(async () => {
-    const { meta, spec } = await control.getCluster({}, { signal });
-    const changed = changedCluster(spec ?? ClusterSpec.create(), options);
-    await control.updateCluster(
-      { version: meta?.version ?? 0, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
-      { signal },
-    );
-    return changed;
-  });
+  const changed = ({ spec = ClusterSpec.create() }: Cluster): ClusterSpec => changedCluster(spec, options);
+  const { before } = await changeCluster(context, (cluster) => ({ spec: changed(cluster) }));
   if (hasPoolFlags(options))
-    print(context, `New networks get ${printPools(addressPools)}. Existing networks keep their subnets.`);
+    print(
+      context,
+      `New networks get ${printPools(changed(before).addressPools)}. Existing networks keep their subnets.`,
+    );
 }
 
 function clusterPolicy(text: string): VolumePolicy {

@@ -1,12 +1,12 @@
 // `tsswarm system restore`: creates a cluster from a backup, lists the tasks that differ from it, and applies it.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
-import type { RestoreStatus } from "../../../proto/gen/restore.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
+import { retry } from "../../client/follow.ts";
+import { restoreStatus, untilNodesReported, untilRestoreApplied } from "../../client/operations/system.ts";
 import { type Context, print, warn } from "../context.ts";
 import { unlockKeyText } from "../swarm/autolock.ts";
 import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
@@ -17,10 +17,6 @@ import { warnOfLostEncryption } from "./restore-encryption.ts";
 import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
 
-/** Agents reconnect at intervals of up to 8 s. */
-const REPORTS_MS = 12_000;
-const APPLY_MS = 180_000;
-const POLL_MS = 200;
 const NOT_HELD = "No restore is waiting to be applied.";
 
 interface Options extends SourceOptions {
@@ -51,7 +47,7 @@ export function addRestore(command: Command, context: Context): void {
     if (options.list === true) return listRepository(context, await readSource(context, options));
     if (file !== undefined || options.from !== undefined) return restore(context, file, options);
     if (options.apply === true) return apply(context);
-    const status = await (await context.control()).getRestore({}, { signal: context.signal });
+    const status = await restoreStatus(context);
     if (status.held) printDifferences(context, status);
     else print(context, NOT_HELD);
     warnOfUnconfirmedUsers(context, status);
@@ -60,7 +56,6 @@ export function addRestore(command: Command, context: Context): void {
 
 function check(file: string | undefined, options: Options): void {
   const { advertiseAddr, apply, from, list, listenAddr, passphraseFile, status } = options;
-  const invalid = (text: string): SwarmError => new SwarmError("InvalidArgument", text);
   if (from !== undefined) {
     if (file !== undefined || status === true) throw invalid("--from cannot be combined with a file or --status");
     if (list === true && (apply === true || options.backup !== undefined))
@@ -105,17 +100,16 @@ async function restore(context: Context, file: string | undefined, options: Opti
     print(context, `Swarm restored: current node (${nodeId}) is now its manager, at ${addr}.`);
     if (unlockKey !== "") print(context, unlockKeyText(unlockKey));
   }
-  await warnOfEmptySecrets(context);
-  if (hasStatus)
-    warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal: context.signal }));
-  if (hasStatus) await warnOfLostEncryption(context, { isHeld });
+  await retry(context, () => warnOfEmptySecrets(context));
+  if (hasStatus) warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
+  if (hasStatus) await retry(context, () => warnOfLostEncryption(context, { isHeld }));
   if (isHeld) await printHold(context);
   if (missingImages.length > 0)
     throw new SwarmError("FailedPrecondition", `the state is restored, but without ${missingImages.join(", ")}`);
 }
 
 async function printHold(context: Context): Promise<void> {
-  const status = await until(context, ({ awaitedNodes }) => awaitedNodes.length === 0, REPORTS_MS);
+  const status = await untilNodesReported(context);
   if (status.held) printDifferences(context, status);
   else print(context, "All nodes have reported, and no task differs from the backup.");
 }
@@ -128,14 +122,8 @@ async function apply(context: Context): Promise<void> {
     return;
   }
   warnOfLostSecrets(context, before);
-  let last = before;
-  const hasEnded = (now: RestoreStatus): boolean => {
-    if (now.held) last = now;
-    return !now.held;
-  };
-  const status = await until(context, hasEnded, APPLY_MS);
+  const { silent, status } = await untilRestoreApplied(context, before);
   if (!status.held) {
-    const silent = [...last.awaitedNodes, ...last.downNodes, ...last.unknownNodes];
     print(context, `The backup is applied: no ${silent.length > 0 ? "reported " : ""}task differs from it any more.`);
     if (silent.length > 0)
       warn(
@@ -149,15 +137,4 @@ async function apply(context: Context): Promise<void> {
     "DeadlineExceeded",
     `the backup is still being applied: start or remove the nodes that are down, and follow it with ${STATUS_COMMAND}`,
   );
-}
-
-/** Returns the last status on timeout. */
-async function until(context: Context, isMet: (status: RestoreStatus) => boolean, ms: number): Promise<RestoreStatus> {
-  const { signal } = context;
-  const control = await context.control();
-  for (let left = ms; ; left -= POLL_MS) {
-    const status = await control.getRestore({}, { signal });
-    if (isMet(status) || left <= 0) return status;
-    await sleep(POLL_MS, undefined, { signal });
-  }
 }

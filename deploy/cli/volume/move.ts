@@ -2,18 +2,22 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { printDecimalBytes } from "../../../proto/base/units.ts";
+import type { VolumeMove, VolumeMovePlan } from "../../../proto/gen/volume-moves.ts";
 import { isInPlace, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
-import { type Context, print } from "../context.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
-import { movePlanText } from "./move-text.ts";
-import { untilMoved } from "./move-wait.ts";
+import { moveLine } from "../../client/operations/volume/move-text.ts";
+import { type MoveRequest, type MovesProgress, moveVolume } from "../../client/operations/volume/move.ts";
+import { type Context, print } from "../context.ts";
+import { table } from "../format/table.ts";
+import { leaveInBackground } from "../progress.ts";
+import { Screen } from "../screen.ts";
 
-interface MoveOptions {
-  readonly cancel?: boolean;
-  readonly detach?: boolean;
-  readonly from?: string;
-  readonly plan?: boolean;
-}
+/** Output other than a terminal gets the byte count at most this often. */
+const PLAIN_INTERVAL_MS = 5_000;
+const LINES_MAX = 20;
+
+type MoveOptions = Omit<MoveRequest, "node" | "volume"> & { readonly cancel?: boolean };
 
 export function addMoveCommand(command: Command, context: Context): void {
   command
@@ -33,39 +37,62 @@ export function addMoveCommand(command: Command, context: Context): void {
       }
       if (node === undefined)
         throw new SwarmError("InvalidArgument", `missing the node to move to: run "tsswarm volume move ${name} NODE"`);
-      return move(context, { name, node }, options);
+      return run(context, { ...options, volume: name, node });
     });
 }
 
-async function move(
-  context: Context,
-  { name, node }: { readonly name: string; readonly node: string },
-  { detach = false, from = "", plan: dryRun = false }: MoveOptions,
-): Promise<void> {
-  const control = await context.control();
-  const request = { name, nodeRef: await nodeRef(context, node), fromRef: await nodeRef(context, from), dryRun };
-  const { move: started, plan } = await control.moveVolume(request, { signal: context.signal });
-  const note = `Volume ${name} is already on ${started?.targetHostname ?? node}.`;
+async function run(context: Context, request: MoveRequest): Promise<void> {
+  const { detach = false, node, volume } = request;
+  const hint = `Use \`tsswarm volume move ${volume} ${node}\` to follow it, or \`tsswarm volume move --cancel ${volume}\`.`;
+  const showMoves = moveScreen(context);
+  let isAccepted = false;
+  const response = await moveVolume(context, request, (event) => {
+    isAccepted ||= event.kind === "accepted";
+    if (event.kind === "moves") showMoves(event);
+  }).catch((error: unknown) => {
+    if (!isAccepted) throw error;
+    leaveInBackground(context, error, hint);
+  });
+  const { move, plan } = response ?? {};
+  const note = `Volume ${volume} is already on ${move?.targetHostname ?? node}.`;
   if (plan !== undefined)
     print(context, `${plan.volumes.length === 0 ? note : movePlanText(plan)}\nNothing was changed.`);
-  if (started === undefined) return;
-  if (isInPlace(started) && (detach || !isMoveActive(started))) {
-    print(context, note);
-    return;
-  }
-  const what = `${volumesText(started.volumes)} from ${started.sourceHostname} to ${started.targetHostname}`;
-  const follow = `Use \`tsswarm volume move ${name} ${node}\` to follow it, or \`tsswarm volume move --cancel ${name}\`.`;
-  if (detach) {
-    print(context, `Moving ${what}.\n${follow}`);
-    return;
-  }
-  try {
-    await untilMoved(context, started);
-    print(context, isInPlace(started) ? note : `Moved ${what}.`);
-  } catch (error) {
-    if (!context.signal.aborted) throw error;
-    print(context, `Operation continuing in background.\n${follow}`);
-  }
+  if (move === undefined) return;
+  const what = `${volumesText(move.volumes)} from ${move.sourceHostname} to ${move.targetHostname}`;
+  if (isInPlace(move)) print(context, note);
+  else print(context, detach ? `Moving ${what}.\n${hint}` : `Moved ${what}.`);
+}
+
+export function moveScreen(context: Context): (progress: MovesProgress) => void {
+  const screen = new Screen(context);
+  const rank = (move: VolumeMove): number => (isMoveActive(move) ? Number(move.startedAtMs === 0) : 2);
+  let shown = { state: "", atMs: -Infinity };
+  return ({ moves: all }) => {
+    const nowMs = context.now();
+    const moves = all.length > LINES_MAX ? all.toSorted((a, b) => rank(a) - rank(b)).slice(0, LINES_MAX) : all;
+    const state = moves.map((move) => moveLine(move, [])).join();
+    if (context.stdout.isTTY !== true && state === shown.state && nowMs - shown.atMs < PLAIN_INTERVAL_MS) return;
+    shown = { state, atMs: nowMs };
+    screen.show(moves.map((move) => moveLine(move, move.jobs)));
+  };
+}
+
+export function movePlanText({ volumes }: VolumeMovePlan): string {
+  const rows = volumes.map(({ error, name, services, sizeBytes, sourceHostname, targetHostname }) => [
+    name,
+    sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
+    targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`,
+    services.join(","),
+    ...(error === "" ? [] : [error]),
+  ]);
+  const header = [
+    "VOLUME",
+    "SIZE",
+    "NODE",
+    "SERVICES",
+    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
+  ];
+  return table([header, ...rows]);
 }
 
 async function cancel(context: Context, name: string, { from = "" }: MoveOptions): Promise<void> {

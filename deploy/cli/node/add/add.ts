@@ -6,7 +6,9 @@ import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { parseDuration, printBytes } from "../../../../proto/base/units.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
+import { checkNetwork, waitUntilReady } from "../../../client/operations/node/verify.ts";
 import { type Context, print, warn } from "../../context.ts";
+import { printing } from "../../progress.ts";
 import { type HostState, readHostState } from "./host-state.ts";
 import { install, runDoctor, startDaemon, upload } from "./install.ts";
 import { join, withJoinToken } from "./join.ts";
@@ -16,7 +18,6 @@ import { type PackageFile, readPackage } from "./package-file.ts";
 import { checkMembership, packageToInstall } from "./preconditions.ts";
 import { type RemoteHost, remoteHost } from "./remote-host.ts";
 import { clusterStep, detail, step } from "./steps.ts";
-import { checkNetwork, waitUntilReady } from "./verify.ts";
 
 interface Job {
   readonly context: Context;
@@ -45,7 +46,8 @@ export async function addHost(context: Context, destination: string, options: Ad
 
   const wait = { nodeId, timeoutMs: parseDuration(options.timeout) };
   const node = await step(context, "ready", () => waitUntilReady(context, wait));
-  await step(context, "network", () => checkNetwork(context, wait));
+  const notes = await step(context, "network", () => checkNetwork(context, wait, printing(context)));
+  for (const note of notes) detail(context, `Note: ${note}`);
   const role = node.spec.role === NodeRole.MANAGER ? "manager" : "worker";
   print(context, `Node ${sanitizeLine(nodeName(node))} (${node.id}) is ready as a ${role}.`);
 }

@@ -3,10 +3,10 @@
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
+import { changeNode } from "../../../client/operations/node/change.ts";
 import { type Context, warn } from "../../context.ts";
 import { labelsOf } from "../../options.ts";
 import { availabilityOf } from "../../swarm/swarm.ts";
-import { changeNode } from "../change.ts";
 import { roleOf } from "../update.ts";
 import { type AddOptions, addressFlags } from "./options.ts";
 import { CALL_MS, clusterStep, detail } from "./steps.ts";

@@ -9,17 +9,16 @@ import type { RepositoryRequest } from "../../../../proto/gen/local.ts";
 import type { Recovery } from "../../../../proto/gen/recovery.ts";
 import { RECOVERY } from "../../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { requireFeature } from "../../../client/compatibility.ts";
+import { retry } from "../../../client/follow.ts";
 import { confirmed } from "../../confirm.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { requireFeature } from "../../../client/compatibility.ts";
 import { collect, validatedBy } from "../../options.ts";
-import { withRetries } from "../../stack/retry.ts";
 import { unlockKeyText } from "../../swarm/autolock.ts";
 import { addLocationFlags } from "../../volume/backups/location.ts";
 import { loadBackupImages } from "../restore-images.ts";
 import { type SourceOptions, readSource } from "../restore-repository.ts";
-import { followRecovery } from "./follow.ts";
-import { printNextSteps, printPlan } from "./print.ts";
+import { followRecovery, printNextSteps, printPlan } from "./print.ts";
 
 /** Reading the repositories fails much sooner if it makes no progress. */
 const PLAN_TIMEOUT_MS = 6 * 3_600_000;
@@ -57,7 +56,7 @@ async function recover(context: Context, options: Options): Promise<void> {
   await requireFeature(context, { ...RECOVERY, what: "system recover" });
   const { isManager } = await local.info({}, { signal });
   const lostImages = await (isManager ? resume : begin)(context, source, options);
-  await withRetries(context, () => printNextSteps(context));
+  await retry(context, () => printNextSteps(context));
   if (options.detach !== true) await followRecovery(context, parseDuration(options.timeout));
   if (lostImages.length > 0)
     throw preconditionError(`these images were not recovered: ${lostImages.join(", ")}; build or load them again`);
@@ -108,13 +107,13 @@ async function resume(
 ): Promise<readonly string[]> {
   const { signal } = context;
   const control = await context.control();
-  const { recovery } = await withRetries(context, () => control.getRecovery({}, { signal }));
+  const { recovery } = await retry(context, () => control.getRecovery({}, { signal }));
   const other = recovery === undefined ? "a cluster" : differenceOf(recovery, source, options);
   if (recovery === undefined || other !== undefined)
     throw preconditionError(
       `this node already manages ${other}: use another host, or discard that with "tsswarm swarm leave --force"`,
     );
-  await withRetries(context, () => control.resumeRecovery({ skip: options.skip ?? [] }, { signal }));
+  await retry(context, () => control.resumeRecovery({ skip: options.skip ?? [] }, { signal }));
   const { backupId, rehearsal, startedAtMs } = recovery;
   print(context, `Continuing the ${rehearsal ? "rehearsal" : "recovery"} that started at ${printUtc(startedAtMs)}.`);
   return source === undefined ? [] : loadBackupImages(context, { ...source, backupRef: backupId });

@@ -1,11 +1,13 @@
-// Prints what a recovery will do, and what it leaves to the operator.
+// Prints what a recovery will do, its progress, and what it leaves to the operator.
 
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { RecoverResponse } from "../../../../proto/gen/local.ts";
 import { type RecoveredVolume, RecoveredVolume_State as State, Recovery } from "../../../../proto/gen/recovery.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { untilRecovered } from "../../../client/operations/system.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { table } from "../../format/table.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
@@ -57,6 +59,32 @@ export async function printNextSteps(context: Context): Promise<void> {
     context.stdout.write(joinTokenText("manager", { addr, token: rootCa?.joinTokenManager ?? "" }));
 }
 
-export function volumeTitle({ hostname, name }: RecoveredVolume): string {
+export async function followRecovery(context: Context, timeoutMs: number): Promise<void> {
+  let shown = new Set<string>();
+  const failed = await untilRecovered(context, { timeoutMs }, ({ services, recovery: { volumes = [] } = {} }) => {
+    const lines = [
+      ...volumes.flatMap((each) => (each.message === "" ? [] : `volume ${volumeTitle(each)}: ${each.message}`)),
+      ...services.map(({ name, reason }) => `service ${name}: ${reason}`),
+    ];
+    for (const line of lines) if (!shown.has(line)) warn(context, line);
+    shown = new Set(lines);
+  }).catch((error: unknown) => {
+    warn(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
+    throw error;
+  });
+  const name = failed[0]?.name;
+  if (name === undefined) return;
+  throw preconditionError(
+    [
+      `these volumes were not recovered, and their tasks wait: ${failed.map(volumeTitle).join(", ")}`,
+      "  Try again:        tsswarm system recover",
+      `  List the backups: tsswarm volume backups ${name}`,
+      `  Restore another:  tsswarm volume restore ${name} --backup ID`,
+      `  Start empty:      tsswarm system recover --skip ${name}`,
+    ].join("\n"),
+  );
+}
+
+function volumeTitle({ hostname, name }: RecoveredVolume): string {
   return hostname === "" ? name : `${name} (${hostname})`;
 }

@@ -1,12 +1,11 @@
 // `volume backup`: runs a backup and waits for it, or stores a schedule.
 
-import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { capitalize } from "../../../../proto/base/capitalize.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";
 import type { PreCommand } from "../../../../proto/gen/backup-specs.ts";
-import { BackupState } from "../../../../proto/gen/backups.ts";
-import { features } from "../../../../proto/model/features.ts";
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import {
   KEEP_RULES,
@@ -15,32 +14,23 @@ import {
   printRetention,
   retentionOf,
 } from "../../../../proto/model/volume/backup-schedule.ts";
-import { BACKUPS } from "../../../../proto/model/volume/features.ts";
+import { type BackupRequest, backupVolume } from "../../../client/operations/volume/backup.ts";
 import { type Context, print } from "../../context.ts";
-import { requireFeature } from "../../../client/compatibility.ts";
-import { capitalize } from "../../../../proto/base/capitalize.ts";
-import { nodeRef } from "../../../client/operations/node/ref.ts";
 import { warnAll } from "../cluster.ts";
-import { follow, subjectOf } from "./progress.ts";
+import { jobPrinter, subjectOf } from "./progress.ts";
 
 type KeepFlag = `keep${Capitalize<KeepRule>}`;
 
-export interface BackupOptions extends Readonly<Partial<Record<KeepFlag, number>>> {
+export interface BackupOptions extends Omit<BackupRequest, "volume">, Readonly<Partial<Record<KeepFlag, number>>> {
   readonly clusterState?: boolean;
-  readonly to?: string;
-  readonly node?: string;
   readonly schedule?: string;
   readonly scheduleTimeZone?: string;
   readonly preCommand?: string;
   readonly preCommandService?: string;
   readonly preCommandTimeout?: string;
   readonly dismissAlerts?: boolean;
-  readonly detach?: boolean;
   readonly quiet?: boolean;
 }
-
-/** How many backups that others started the command waits for before its own. */
-const TURNS_MAX = 10;
 
 export async function backUp(context: Context, name: string | undefined, options: BackupOptions): Promise<void> {
   const volume = subjectOf(name, options);
@@ -60,8 +50,6 @@ export async function backUp(context: Context, name: string | undefined, options
   if (schedule !== "none") nextBackupAtMs({ cron, timeZone }, 0);
   const keep = retentionOf(countOf);
   const request = { volume, cron, timeZone, keep, preCommand, destination: options.to ?? "" };
-  for (const feature of features.in("backupDestination", { schedules: [request] }))
-    if (feature.level > BACKUPS.level) await requireFeature(context, feature);
   const control = await context.control();
   const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
   const what = `backups of ${backupSubject(request)} to ${destination}`;
@@ -85,41 +73,12 @@ async function dismissAlerts(context: Context, request: DismissBackupAlertsReque
 }
 
 async function backUpNow(context: Context, volume: string, options: BackupOptions): Promise<void> {
-  const { detach = false, quiet = false, to: destination = "" } = options;
-  const control = await context.control();
-  const request = { volume, destination, nodeRef: await nodeRef(context, options.node ?? "") };
-  const subject = backupSubject(request);
-  for (let turn = 0; turn < TURNS_MAX; turn += 1) {
-    const {
-      started,
-      state = BackupState.create(),
-      warnings,
-    } = await control.startBackup(request, { signal: context.signal });
-    warnAll(context, warnings);
-    if (detach && !started) throw new SwarmError("FailedPrecondition", `a backup of ${subject} is already in progress`);
-    if (detach) {
-      print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
-      return;
-    }
-    const ended = await untilEnded(context, state, quiet);
-    if (!started) continue;
-    // The error may be that of a scheduled backup that followed at once.
-    const isMade = ended.snapshotId !== state.snapshotId && ended.succeededAtMs >= state.startedAtMs;
-    if (ended.error !== "" && !isMade)
-      throw new SwarmError("FailedPrecondition", `the backup of ${subject} failed: ${ended.error}`);
-    const id = shortBackupId(ended.snapshotId);
-    const size = printDecimalBytes(ended.sizeBytes);
-    print(context, quiet ? id : `Backed up ${subject} (${size}) to ${ended.destinationName} as ${id}.`);
-    warnAll(context, ended.warnings);
-    return;
-  }
-  throw new SwarmError("FailedPrecondition", `other backups of ${subject} keep starting: try again later`);
-}
-
-async function untilEnded(context: Context, { id, runs }: BackupState, quiet: boolean): Promise<BackupState> {
-  const { state = BackupState.create() } = await follow(context, {
-    ...{ id, quiet },
-    isOver: (progress) => progress.state?.runs !== runs || progress.state.startedAtMs === 0,
-  });
-  return state;
+  const { detach = false, quiet = false } = options;
+  const state = await backupVolume(context, { ...options, volume }, jobPrinter(context, { quiet }));
+  const subject = backupSubject({ volume });
+  if (detach) return print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+  const id = shortBackupId(state.snapshotId);
+  const size = printDecimalBytes(state.sizeBytes);
+  print(context, quiet ? id : `Backed up ${subject} (${size}) to ${state.destinationName} as ${id}.`);
+  warnAll(context, state.warnings);
 }

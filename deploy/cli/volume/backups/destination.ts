@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
 import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { REPOSITORY_TIMEOUT_MS } from "../../../client/operations/volume/backup.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { FORMAT_HELP } from "../../options.ts";
@@ -12,7 +13,6 @@ import { readPassphrase } from "../../system/backup-secrets.ts";
 import { warnAll } from "../cluster.ts";
 import { type LocationOptions, addLocationFlags, readRepository } from "./location.ts";
 import { addMaintenanceCommands } from "./maintenance.ts";
-import { REPOSITORY_TIMEOUT_MS } from "./progress.ts";
 
 const COLUMNS: Columns = [
   ["NAME", "Name"],

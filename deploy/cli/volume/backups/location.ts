@@ -7,7 +7,6 @@ import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { SFTP } from "../../../../proto/model/volume/features.ts";
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
-import { requireFeature } from "../../../client/compatibility.ts";
 import { readContent } from "../../secrets/content.ts";
 
 export interface LocationOptions {
@@ -53,7 +52,6 @@ export async function readRepository(
   // An update would keep the stored key, and report success.
   if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
     throw invalid("--ssh-key-file and --host-key must not be empty");
-  if (hasSsh) await requireFeature(context, SFTP);
   return BackupRepository.create({
     ...{ url: urlOf(location, options), accessKeyId, region },
     secretAccessKey: await read(secretAccessKeyFile, "secret access key"),

@@ -1,6 +1,7 @@
 // `volume destination check`, `prune`, `rm-backup` and `unlock`.
 
 import type { Command } from "commander";
+import { count } from "../../../../proto/base/count.ts";
 import { SwarmError, errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
@@ -8,9 +9,10 @@ import type { RepositoryDamage } from "../../../../proto/gen/backup-specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { maintainDestination } from "../../../client/operations/volume/backup.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { count } from "../../../../proto/base/count.ts";
 import { parseIntegerFlag } from "../../options.ts";
+import { jobPrinter } from "./progress.ts";
 
 const NAMES_HELP = "Destinations (default: all)";
 
@@ -80,7 +82,7 @@ export function addMaintenanceCommands(command: Command, context: Context): void
 async function runOnEach(context: Context, names: readonly string[], { action, report }: Task): Promise<void> {
   for (const destination of names.length > 0 ? names : await allNames(context)) {
     try {
-      const result = await run(context, { destination, action });
+      const result = await maintainDestination(context, { destination, action }, jobPrinter(context));
       print(context, report(destination, result));
       if (result.damage !== undefined) context.exit(1);
     } catch (error) {
@@ -96,17 +98,6 @@ async function allNames(context: Context): Promise<readonly string[]> {
   const names = (await collectPages(pages)).destinations.flatMap(({ destination }) => destination?.name ?? []);
   if (names.length > 0) return names;
   throw new SwarmError("NotFound", 'there is no backup destination: add one with "tsswarm volume destination add"');
-}
-
-async function run(context: Context, request: MaintenanceRequest): Promise<MaintenanceProgress> {
-  const control = await context.control();
-  let shown = "";
-  for await (const progress of control.maintainBackupDestination(request, { signal: context.signal })) {
-    if (progress.isDone) return progress;
-    if (progress.waiting !== shown) warn(context, `Waiting: ${progress.waiting}`);
-    shown = progress.waiting;
-  }
-  throw new SwarmError("Unavailable", "the manager stopped responding: run the command again");
 }
 
 function checkReport(name: string, { damage, readPercent }: MaintenanceProgress): string {

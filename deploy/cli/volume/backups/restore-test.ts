@@ -1,16 +1,16 @@
 // `volume restore --test`: runs a restore test and waits for it, cancels it, or stores a schedule.
 
 import { type Command, Option } from "commander";
-import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
-import { type RestoreTestRequest, RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
-import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import type { RestoreTestRequest } from "../../../../proto/gen/restore-tests.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
-import { type Context, print } from "../../context.ts";
 import { nodeRef } from "../../../client/operations/node/ref.ts";
+import { runRestoreTest, testSubject } from "../../../client/operations/volume/restore.ts";
+import { type Context, print } from "../../context.ts";
 import { warnAll } from "../cluster.ts";
-import { REPOSITORY_TIMEOUT_MS, follow } from "./progress.ts";
+import { jobPrinter } from "./progress.ts";
 import type { RestoreOptions } from "./restore.ts";
 
 export interface TestOptions extends RestoreOptions {
@@ -103,17 +103,14 @@ export async function testRestore(context: Context, volume: string | undefined, 
   return schedule === undefined ? testNow(context, request, options) : setSchedule(context, request);
 }
 
-async function testNow(context: Context, request: RestoreTestRequest, { detach }: TestOptions): Promise<void> {
-  const control = await context.control();
-  const call = { signal: context.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
-  const { run = RestoreTestRun.create(), warnings } = await control.startRestoreTest(request, call);
-  const subject = `backup ${shortBackupId(run.snapshotId)} of volume ${request.volume}`;
-  print(context, `Testing ${subject} on ${run.hostname}.`);
-  warnAll(context, warnings);
-  if (detach === true) return;
-  const { test: ended = run } = await follow(context, { id: run.id, isOver: ({ test = run }) => test.endedAtMs > 0 });
-  if (ended.error !== "") throw preconditionError(`the test of ${subject} failed: ${ended.error}`);
-  print(context, `The test of ${subject} passed.`);
+async function testNow(context: Context, request: RestoreTestRequest, { detach = false }: TestOptions): Promise<void> {
+  const showJob = jobPrinter(context);
+  const ended = await runRestoreTest(context, { ...request, detach }, (event) => {
+    if (event.kind !== "accepted") showJob(event);
+    else print(context, `Testing ${testSubject(request, event.run)} on ${event.run.hostname}.`);
+  });
+  if (detach) return;
+  print(context, `The test of ${testSubject(request, ended)} passed.`);
   warnAll(context, ended.warnings);
 }
 

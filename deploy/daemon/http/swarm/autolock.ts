@@ -1,6 +1,6 @@
 // The routes for autolock, and the wait that follows a change of the unlock key.
 
-import { pendingWarning, untilRewrapped } from "../../../../proto/model/autolock/rewrap-wait.ts";
+import { pendingWarning, untilRewrapped } from "../../../client/operations/swarm/autolock.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import type { Route, Routes } from "../route.ts";
 import { empty, json } from "../server/response.ts";

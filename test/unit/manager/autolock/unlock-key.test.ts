@@ -10,7 +10,7 @@ import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import type { Cluster } from "../../../../proto/gen/objects.ts";
 import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { ClusterSpec, RaftSettings } from "../../../../proto/gen/specs.ts";
-import { untilRewrapped } from "../../../../proto/model/autolock/rewrap-wait.ts";
+import { untilRewrapped } from "../../../../deploy/client/operations/swarm/autolock.ts";
 import { RAFT_DEFAULTS } from "../../../../proto/model/swarm-settings.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";

@@ -1,10 +1,10 @@
 // Tests how long `node drain --wait` waits for a routed task that is finishing its requests.
 
 import assert from "node:assert/strict";
-import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { untilDrained } from "../../../../../deploy/cli/node/drain-wait.ts";
+import { untilDrained } from "../../../../../deploy/client/operations/node/drain-wait.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
 import { WatchMessage } from "../../../../../proto/gen/control.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -24,12 +24,10 @@ async function secondsWaited({ isRouted }: { readonly isRouted: boolean }): Prom
   const context = {
     control: () => Promise.resolve(control),
     signal: new AbortController().signal,
-    stdout: new PassThrough(),
-    env: {},
-    now: () => nowMs,
+    clock: { ...systemClock, monotonicMs: () => nowMs },
   } as unknown as Context;
   await assert.rejects(
-    untilDrained(context, new Map([["n1", "m2"]]), { force: false, hasMovedVolumes: false }),
+    untilDrained(context, { names: new Map([["n1", "m2"]]), force: false, hasMovedVolumes: false }, () => undefined),
     /1 task remains/,
   );
   return nowMs / 1_000;

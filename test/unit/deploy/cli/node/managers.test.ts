@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
-import { changeRoles } from "../../../../../deploy/cli/node/role.ts";
+import { changeRoles } from "../../../../../deploy/cli/node/update.ts";
 import { pipeBackup, readBackup, writeBackup } from "../../../../../deploy/cli/system/backup-file.ts";
 import { planLab } from "../../../../../deploy/lab/lab.ts";
 import { leaveWarning } from "../../../../../deploy/daemon/membership/leave-warning.ts";

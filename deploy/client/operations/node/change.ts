@@ -1,11 +1,11 @@
 // Updates a node based on its current state.
 
-import type { NodeSpec } from "../../../proto/gen/specs.ts";
-import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
-import { optionalWarnings } from "../../../proto/rpc/optional-warnings.ts";
-import type { Context } from "../context.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
-import { nodeRef } from "../../client/operations/node/ref.ts";
+import type { NodeSpec } from "../../../../proto/gen/specs.ts";
+import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
+import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
+import type { OperationClient } from "../../operation.ts";
+import { retryOnConflict } from "../../retry-conflict.ts";
+import { nodeRef } from "./ref.ts";
 
 interface ChangeOptions {
   readonly ref: string;
@@ -17,13 +17,13 @@ interface ChangeOptions {
 
 /** Returns the node as it was before the update. `change` returns undefined if there is nothing to do. */
 export async function changeNode(
-  context: Context,
+  client: OperationClient,
   { ref, warns = false, drainWith = [] }: ChangeOptions,
   change: (node: NormalizedNode) => Partial<NodeSpec> | undefined,
 ): Promise<{ readonly node: NormalizedNode; readonly isChanged: boolean; readonly warnings: readonly string[] }> {
-  const { signal } = context;
-  const control = await context.control();
-  const named = await nodeRef(context, ref);
+  const { signal } = client;
+  const control = await client.control();
+  const named = await nodeRef(client, ref);
   return retryOnConflict(async () => {
     const node = normalizeNode(await control.getNode({ ref: named }, { signal }));
     const changed = change(node);

@@ -1,11 +1,10 @@
-// Formats the plan, the progress and the failure of volume moves. Pure.
+// Formats the progress and the failure of volume moves. Pure.
 
-import { printDecimalBytes } from "../../../proto/base/units.ts";
-import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
-import { type VolumeMove, type VolumeMovePlan, VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
-import { hasFailed } from "../../../proto/model/volume/jobs.ts";
-import { isInPlace, volumesText } from "../../../proto/model/volume/move.ts";
-import { table } from "../format/table.ts";
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
+import { type VolumeMove, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
+import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
+import { isInPlace, volumesText } from "../../../../proto/model/volume/move.ts";
 
 const PHASES: Readonly<Record<VolumeMove_Phase, string>> = {
   [VolumeMove_Phase.PREPARING]: "preparing",
@@ -17,26 +16,8 @@ const PHASES: Readonly<Record<VolumeMove_Phase, string>> = {
   [VolumeMove_Phase.FAILED]: "failed",
 };
 
-export function movePlanText({ volumes }: VolumeMovePlan): string {
-  const rows = volumes.map(({ error, name, services, sizeBytes, sourceHostname, targetHostname }) => [
-    name,
-    sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
-    targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`,
-    services.join(","),
-    ...(error === "" ? [] : [error]),
-  ]);
-  const header = [
-    "VOLUME",
-    "SIZE",
-    "NODE",
-    "SERVICES",
-    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
-  ];
-  return table([header, ...rows]);
-}
-
 /** "data (w1 -> w2): copying, 12MB of 300MB". `jobs` are the move's current ones. */
-export function progressLine(move: VolumeMove, jobs: readonly VolumeJob[]): string {
+export function moveLine(move: VolumeMove, jobs: readonly VolumeJob[]): string {
   const { phase, sourceHostname, targetHostname, volumes, waiting } = move;
   const route = targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`;
   const isCopying = phase === VolumeMove_Phase.COPYING || phase === VolumeMove_Phase.FINISHING;
@@ -44,7 +25,7 @@ export function progressLine(move: VolumeMove, jobs: readonly VolumeJob[]): stri
   return `${volumes.join(", ")} (${route}): ${PHASES[phase]}${detail === "" ? "" : `, ${detail}`}`;
 }
 
-export function failureText(move: VolumeMove): string {
+export function moveFailureText(move: VolumeMove): string {
   const { committed, error, sourceHostname, targetHostname, volumes } = move;
   if (isInPlace(move)) return `${targetHostname} already has ${volumesText(volumes)}, but ${error}`;
   const to = targetHostname === "" ? "" : ` to ${targetHostname}`;

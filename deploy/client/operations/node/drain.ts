@@ -1,0 +1,90 @@
+// Takes nodes out of service, or plans to.
+
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { printDuration } from "../../../../proto/base/units.ts";
+import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
+import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { DRAINED_NODES_MAX } from "../../../../proto/model/service/move-plan.ts";
+import { drainMovesVolumes } from "../../../../proto/model/volume/move.ts";
+import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type MovesProgress, untilDrainMoved } from "../volume/move.ts";
+import { changeNode } from "./change.ts";
+import { type RouterDelay, untilRoutersDrained } from "./drain-routers.ts";
+import { type TasksMoved, untilDrained } from "./drain-wait.ts";
+import { nodeRef } from "./ref.ts";
+
+export interface DrainRequest {
+  readonly refs: readonly string[];
+  /** Stops the tasks without waiting for their replacements. */
+  readonly force?: boolean;
+  readonly moveVolumes?: boolean;
+  /** Waits until the tasks run elsewhere. */
+  readonly wait?: boolean;
+}
+
+export type DrainProgress =
+  | { readonly kind: "accepted"; readonly ref: string }
+  | MovesProgress
+  | TasksMoved
+  | RouterDelay;
+
+export async function drainNodes(
+  client: OperationClient,
+  request: DrainRequest,
+  onProgress: OnProgress<DrainProgress>,
+): Promise<void> {
+  const { force = false, moveVolumes = false, refs, wait = false } = request;
+  const names = new Map<string, string>();
+  let movesVolumes = moveVolumes;
+  for (const [index, ref] of refs.entries()) {
+    // The first node's update drains its whole batch. The other updates are for older leaders.
+    const batch = index % DRAINED_NODES_MAX === 0 ? refs.slice(index, index + DRAINED_NODES_MAX) : [];
+    const warnings = batch.length === 0 ? [] : await drainWarnings(client, { ...request, refs: batch });
+    const drainWith = await Promise.all(batch.slice(1).map((other) => nodeRef(client, other)));
+    const { node } = await changeNode(client, { ref, drainWith }, () => ({
+      availability: NodeSpec_Availability.DRAIN,
+      drainForce: force,
+      drainMovesVolumes: moveVolumes || undefined,
+    }));
+    reportWarnings(onProgress, warnings);
+    movesVolumes ||= drainMovesVolumes(node);
+    names.set(node.id, ref);
+    onProgress({ kind: "accepted", ref });
+  }
+  if (!wait) return;
+  const moves = movesVolumes ? await untilDrainMoved(client, names, onProgress) : 0;
+  await untilDrained(client, { names, force, hasMovedVolumes: moves > 0 }, onProgress);
+  await untilRoutersDrained(client, names, onProgress);
+}
+
+/** Call it before the drain, which may stop the tasks immediately. */
+export async function drainWarnings(client: OperationClient, request: DrainRequest): Promise<readonly string[]> {
+  const plan = planDrain(client, { ...request, warningsOnly: true });
+  return request.moveVolumes === true ? (await plan).warnings : optionalWarnings(plan);
+}
+
+export async function planDrain(
+  client: OperationClient,
+  {
+    force = false,
+    moveVolumes = false,
+    refs,
+    warningsOnly = false,
+  }: DrainRequest & { readonly warningsOnly?: boolean },
+): Promise<PlanServiceResponse> {
+  const control = await client.control();
+  const named = await Promise.all(refs.map((ref) => nodeRef(client, ref)));
+  const request = { refs: named, force, warningsOnly, ...(moveVolumes && { moveVolumes }) };
+  const plan = await control.planDrain(request, { signal: client.signal });
+  // An older leader would drain the node and leave its volumes behind.
+  if (moveVolumes && plan.moves === undefined)
+    throw new SwarmError("FailedPrecondition", "the leader is too old for --move-volumes: upgrade the managers");
+  return plan;
+}
+
+export function drainLines(event: TasksMoved | RouterDelay): readonly string[] {
+  return event.kind === "tasks"
+    ? [`overall progress: ${event.moved} out of ${event.total} tasks moved`, ...event.obstacles]
+    : [`waiting ${printDuration(event.delayMs)} for load balancers to notice the failing health URL`];
+}

@@ -1,0 +1,87 @@
+// Backs up a volume, maintains a destination, and follows the jobs that use one.
+
+import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import type { BackupProgress } from "../../../../proto/gen/backup-control.ts";
+import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
+import { BackupState } from "../../../../proto/gen/backups.ts";
+import { backupSubject } from "../../../../proto/model/volume/backup-health.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
+import { follow } from "../../follow.ts";
+import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
+import { nodeRef } from "../node/ref.ts";
+
+/** For calls in which the leader opens a repository. */
+export const REPOSITORY_TIMEOUT_MS: number = LONG_TIMEOUT_MS;
+/** How many backups that others started the command waits for before its own. */
+const TURNS_MAX = 10;
+
+export interface BackupRequest {
+  /** Empty for the cluster's state. */
+  readonly volume: string;
+  /** The destination, if there are several. */
+  readonly to?: string;
+  /** The default is the volume's home. */
+  readonly node?: string;
+  readonly detach?: boolean;
+}
+
+export type JobProgress =
+  | ({ readonly kind: "job" } & Pick<BackupProgress, "doneBytes" | "totalBytes" | "waiting">)
+  /** The wait is about to fail, but the job continues. */
+  | { readonly kind: "detached" };
+
+export async function backupVolume(
+  client: OperationClient,
+  { detach = false, node = "", to: destination = "", volume }: BackupRequest,
+  onProgress: OnProgress<JobProgress>,
+): Promise<BackupState> {
+  const { signal } = client;
+  const control = await client.control();
+  const request = { volume, destination, nodeRef: await nodeRef(client, node) };
+  const subject = backupSubject(request);
+  for (let turn = 0; turn < TURNS_MAX; turn += 1) {
+    const { started, state = BackupState.create(), warnings } = await control.startBackup(request, { signal });
+    reportLabeled(onProgress, warnings);
+    if (detach && !started) throw preconditionError(`a backup of ${subject} is already in progress`);
+    if (detach) return state;
+    const hasEnded = ({ state: now }: BackupProgress): boolean => now?.runs !== state.runs || now.startedAtMs === 0;
+    const { state: ended = BackupState.create() } = await followJob(client, { id: state.id, hasEnded }, onProgress);
+    if (!started) continue;
+    // The error may be that of a scheduled backup that followed at once.
+    const isMade = ended.snapshotId !== state.snapshotId && ended.succeededAtMs >= state.startedAtMs;
+    if (ended.error !== "" && !isMade) throw preconditionError(`the backup of ${subject} failed: ${ended.error}`);
+    return ended;
+  }
+  throw preconditionError(`other backups of ${subject} keep starting: try again later`);
+}
+
+/** Follows a backup, a restore or a restore test, and returns its last progress. */
+export async function followJob(
+  client: OperationClient,
+  { hasEnded, id }: { readonly id: string; readonly hasEnded: (progress: BackupProgress) => boolean },
+  onProgress: OnProgress<JobProgress>,
+): Promise<BackupProgress> {
+  const control = await client.control();
+  return follow(client, { open: () => control.watchBackup({ ref: id }, { signal: client.signal }) }, (progress) => {
+    if (hasEnded(progress)) return progress;
+    onProgress({ ...progress, kind: "job" });
+    return undefined;
+  }).catch((error: unknown) => {
+    onProgress({ kind: "detached" });
+    throw error;
+  });
+}
+
+/** The request has no ID and may remove data, so it is not repeated if the stream breaks. */
+export async function maintainDestination(
+  client: OperationClient,
+  request: MaintenanceRequest,
+  onProgress: OnProgress<JobProgress>,
+): Promise<MaintenanceProgress> {
+  const control = await client.control();
+  for await (const progress of control.maintainBackupDestination(request, { signal: client.signal })) {
+    if (progress.isDone) return progress;
+    onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting: progress.waiting });
+  }
+  throw new SwarmError("Unavailable", "the manager stopped responding: run the command again");
+}
