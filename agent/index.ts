@@ -1,7 +1,8 @@
 // The agent's public interface: everything that the daemon needs to run a node.
 
 export { type AgentOptions, Agent } from "./agent.ts";
-export { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "./open.ts";
+export { type AgentComponents, openAgentComponents } from "./open/open.ts";
+export type { AgentComponentsOptions } from "./open/options.ts";
 export { RedisSink } from "./redis/sink.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec/spec.ts";

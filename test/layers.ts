@@ -237,8 +237,8 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
-    name: "agent/open.ts and agent/dns-stand-in.ts",
-    files: /^agent\/(open|dns-stand-in)\.ts$/,
+    name: "agent/open and agent/dns-stand-in.ts",
+    files: /^agent\/(open\/|dns-stand-in\.ts$)/,
     may: /^(agent\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],

@@ -77,7 +77,8 @@ type Numbers<Name extends string> = Readonly<Record<Name, number>>;
 export type Values<Name extends string> = { readonly [K in Name]?: Attribute[1] | number };
 
 export function encode<Name extends string>(numbers: Numbers<Name>, values: Values<NoInfer<Name>>): Attribute[] {
-  return (Object.keys(values) as Name[]).map((name) => {
+  const given = (Object.keys(values) as Name[]).filter((name) => values[name] !== undefined);
+  return given.map((name) => {
     const value: Attribute[1] | number = values[name];
     return [numbers[name], typeof value === "number" ? u32be(value) : value];
   });

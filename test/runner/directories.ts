@@ -32,6 +32,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "agent/identity": [...AGENT, "docker", "faults", "security", "upgrade"],
   "agent/image": [...AGENT, ...IMAGES, "security", "upgrade", "volumes"],
   "agent/network": [...KERNEL, ...TRAFFIC, "docker", "stateful", "upgrade"],
+  "agent/open": [...KERNEL, ...LABS],
   "agent/redis": [...AGENT, "security"],
   "agent/router": [...AGENT, "apps", "http", "security", "stateful", "upgrade"],
   "agent/stats": [...AGENT, "dashboard", "http"],

@@ -1,0 +1,101 @@
+// Creates the image store, and what fills it from registries and other nodes.
+
+import { join } from "node:path";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
+import { parseImageReference } from "../../proto/model/image/reference.ts";
+import type { ImageRights } from "../../proto/model/users/images.ts";
+import { ClusterCredentials } from "../cluster-credentials.ts";
+import { type ClusterNeedsOptions, clusterNeeds } from "../image/cleanup/cluster-needs.ts";
+import { ImageStore, type ImageStoreOptions } from "../image/store/image-store.ts";
+import { ImageLookup, type ImageLookupOptions } from "../image/lookup/lookup.ts";
+import { ImagePeers } from "../image/peers/peers.ts";
+import { ImageProvider } from "../image/provide.ts";
+import { registryOrigin } from "../image/transfer/registry-access.ts";
+import { RegistryClient } from "../image/registry/client.ts";
+import { isNodeLocal } from "../image/registry/address-rule.ts";
+import { RestrictedImages } from "../image/restricted/restricted-images.ts";
+import { Transfers } from "../image/transfer/transfers.ts";
+import type { SubsystemOptions } from "./options.ts";
+
+export interface ImageComponents {
+  readonly images: ImageStore;
+  readonly lookup: ImageLookup;
+  /** The images and registries as a deployer may use them. */
+  readonly restrictImages: (rights: ImageRights) => RestrictedImages;
+  readonly transfers: Transfers;
+  readonly registries: RegistryClient;
+  /** Transfers images between nodes. */
+  readonly peers: ImagePeers;
+  /** Registry credentials received from the cluster's managers. */
+  readonly logins: ClusterCredentials;
+  readonly imageProvider: ImageProvider;
+  /** The cluster's credentials for a registry, then this host's. */
+  readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
+}
+
+type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "keptLayers"> & Pick<ClusterNeedsOptions, "tasks">;
+
+export function createImages(options: SubsystemOptions, { tasks, ...uses }: ImageUses): ImageComponents {
+  const { clock, hostCredentials, isMember, logger, random, stateDir } = options;
+  const images: ImageStore = new ImageStore({
+    ...uses,
+    dir: join(stateDir, "images"),
+    clock,
+    random,
+    logger: logger.child("images"),
+    onChange: () => peers.tracker.changed(),
+    needed: clusterNeeds({
+      isMember,
+      querySoleManager: options.querySoleManager,
+      queryLeader: (held, until) => peers.tracker.needed(held, until),
+      tasks,
+    }),
+    registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
+    cleaning: options.imageCleaning,
+  });
+  const peers: ImagePeers = new ImagePeers({
+    held: images,
+    images: () => images.digests(),
+    inventory: () => images.inventory(),
+    tags: () => images.inventoryTags(),
+    clock,
+    logger: logger.child("images"),
+  });
+  const registries: RegistryClient = new RegistryClient({
+    ...options.registries,
+    mirrorLogins: hostCredentials,
+    strict: options.strict,
+    clock,
+    random,
+    logger: logger.child("registries"),
+  });
+  const untrusted = new RegistryClient({ ...registries.options, forbids: isNodeLocal });
+  const adminRegistries = new RegistryClient({ ...registries.options, isForAdmins: true });
+  const logins = new ClusterCredentials(clock);
+  const loginsFor: ImageComponents["loginsFor"] = async (registry, until, serviceId) => {
+    const shared = await logins.loginsFor(registry, until, serviceId);
+    const own = await hostCredentials(registry, until);
+    return [...shared, ...own];
+  };
+  const findTag: ImageLookupOptions["findTag"] = (tag, until) => peers.tracker.findTag(tag, until);
+  const lookups = { images, registries, clock, findTag, hostname: options.hostname };
+  const lookup = new ImageLookup({
+    ...lookups,
+    pinnedAs: options.pinnedAs,
+    loginsFor: async (registry, serviceId, until) => [
+      ...options.managerCredentials(registry, serviceId),
+      ...(await hostCredentials(registry, until)),
+    ],
+  });
+  return {
+    images,
+    lookup,
+    peers,
+    logins,
+    loginsFor,
+    registries: adminRegistries,
+    transfers: new Transfers({ images, registries: adminRegistries }),
+    restrictImages: (rights) => new RestrictedImages({ ...lookups, untrusted, hostCredentials }, rights),
+    imageProvider: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
+  };
+}

@@ -1,0 +1,104 @@
+// Opens the components that run containers on this node, in a cluster or not, and connects the subsystems.
+
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { errorText } from "../../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
+import type { AddressPool } from "../../proto/gen/specs.ts";
+import type { Strict } from "../../proto/model/strict.ts";
+import { testCommandRunner } from "../engine/test-command.ts";
+import { RedisSink } from "../redis/sink.ts";
+import { CacheRecords } from "../builder/cache/records.ts";
+import { openBuilder } from "../builder/open.ts";
+import type { Builder } from "../builder/types.ts";
+import { ContainerLogs } from "../container/logs/logs.ts";
+import { openUserNamespaces } from "../container/userns/node.ts";
+import { EventFiles } from "../engine/event-files.ts";
+import { EventBus } from "../engine/events.ts";
+import { ContainerFiles } from "../engine/files/files.ts";
+import { offerEvent } from "../engine/redis-events.ts";
+import { type ContainerComponents, createContainers } from "./containers.ts";
+import { type ImageComponents, createImages } from "./images.ts";
+import { type NetworkComponents, createNetworks } from "./networks.ts";
+import type { AgentComponentsOptions } from "./options.ts";
+import { type VolumeComponents, createVolumes } from "./volumes.ts";
+
+export interface AgentComponents extends ContainerComponents, ImageComponents, NetworkComponents, VolumeComponents {
+  /** The sink for the cluster's Redis. */
+  readonly redis: RedisSink;
+  readonly logs: ContainerLogs;
+  /** The configured pools of local networks. */
+  readonly defaultAddressPools: readonly AddressPool[];
+  readonly strict: Strict;
+  readonly files: ContainerFiles;
+  readonly builder: () => Promise<Builder>;
+  readonly hasBuildCache: () => boolean;
+  readonly endBuilds: () => Promise<void>;
+}
+
+export async function openAgentComponents(
+  given: AgentComponentsOptions,
+  signal: AbortSignal,
+): Promise<AgentComponents> {
+  const { clock, defaultAddressPools, logger, random, runDir, stateDir, strict } = given;
+  const isMember = (): boolean => existsSync(join(stateDir, "node"));
+  const options = { ...given, hostname: hostname(), isMember, signal };
+  const userns = await openUserNamespaces(options, signal);
+  if (userns.obstacle !== undefined) logger.info(userns.obstacle);
+  const redis = RedisSink.open({
+    path: join(stateDir, "agent", "redis.json"),
+    clock,
+    random,
+    strict,
+    logger: logger.child("redis"),
+  });
+  const logs = ContainerLogs.open({ stateDir, isMember, clock, random, signal, logger: logger.child("logs") });
+  const networks = createNetworks(options);
+  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }), strict);
+  events.copyTo((event) => offerEvent(redis, event, options.hostname));
+  const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
+  const records = new CacheRecords(buildOptions);
+  // Images and volumes ask the containers what is in use, and the containers are made from them.
+  const imageParts: ImageComponents = createImages(options, {
+    inUse: () => executor.imagesInUse(engine.imagesInUse()),
+    named: () => executor.imagesNamed(),
+    tasks: () => executor.taskImages(),
+    keptLayers: () => records.layers(),
+  });
+  const volumeParts: VolumeComponents = createVolumes(options, events, {
+    containers: () => engine.list(),
+    runTestCommand: (...args) => testCommandRunner({ engine, images: imageParts.imageProvider, clock })(...args),
+  });
+  const resources = { ...networks, ...imageParts, ...volumeParts, userns, redis, logs, events };
+  const containers = createContainers(options, resources);
+  const { images, localNetworks, loginsFor, registries, volumes } = resources;
+  const { engine, executor, shipper } = containers;
+  await records.open();
+  await images.open(signal);
+  await volumes.open();
+  await localNetworks.open(signal);
+  await logs.recover([join(stateDir, "containers"), join(stateDir, "engine")]);
+  await engine.open();
+  await shipper.open();
+  const files = new ContainerFiles({ dir: join(stateDir, "copies"), images, clock });
+  // Not awaited: an unresponsive file server must not keep the daemon from starting.
+  for (const work of [files.recover((id) => engine.find(id), signal), volumes.unmountUnused(signal)])
+    work.catch((error: unknown) => {
+      if (!signal.aborted) logger.warn("cannot clean up after an interrupted copy", { error: errorText(error) });
+    });
+  const builds = openBuilder({
+    ...buildOptions,
+    records,
+    images,
+    engine,
+    registries,
+    loginsFor,
+    runDir: join(runDir, "build"),
+    cacheBytes: options.buildCacheBytes,
+    strict,
+    hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
+  });
+  const hasBuildCache = (): boolean => records.all().length > 0;
+  return { ...resources, ...containers, ...builds, files, hasBuildCache, defaultAddressPools, strict };
+}

@@ -1,0 +1,55 @@
+// Creates this node's volumes, and the runner of the jobs that copy and back them up.
+
+import { join } from "node:path";
+import type { Repositories } from "../../proto/model/volume/repository.ts";
+import type { EventBus } from "../engine/events.ts";
+import { jobHandlers } from "../volume/jobs/handlers.ts";
+import { VolumeJobs } from "../volume/jobs/jobs.ts";
+import { LocalVolumes } from "../volume/local.ts";
+import { VolumePlugins } from "../volume/plugins/plugins.ts";
+import { VolumeReporter } from "../volume/reporter.ts";
+import { lazyRestic } from "../volume/restic/lazy.ts";
+import type { SubsystemOptions } from "./options.ts";
+
+export interface VolumeComponents {
+  /** The restic repositories of backup destinations. */
+  readonly repositories: Repositories;
+  readonly volumes: LocalVolumes;
+  readonly volumeReporter: VolumeReporter;
+  readonly volumeJobs: VolumeJobs;
+  readonly volumePlugins: VolumePlugins;
+}
+
+type ContainerAccess = Pick<Parameters<typeof jobHandlers>[0], "containers" | "runTestCommand">;
+
+export function createVolumes(options: SubsystemOptions, events: EventBus, access: ContainerAccess): VolumeComponents {
+  const { clock, isMember, random, runDir, signal, stateDir } = options;
+  const logger = options.logger.child("volumes");
+  const plugins = new VolumePlugins({
+    dirs: options.pluginDirs,
+    file: join(stateDir, "plugin-volumes.json"),
+    clock,
+    signal,
+    logger,
+  });
+  const volumes = new LocalVolumes({
+    dir: join(stateDir, "volumes"),
+    isMember,
+    plugins,
+    clock,
+    random,
+    logger,
+    onChange: ({ action, driver, name }) =>
+      events.publish({ type: "volume", action, id: name, attributes: { driver } }),
+  });
+  const { environment } = options.registries;
+  const { repositories, restic } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
+  const jobDeps = { ...access, volumes, restic, stateDir, runDir, clock, random, logger };
+  return {
+    repositories,
+    volumes,
+    volumePlugins: plugins,
+    volumeReporter: new VolumeReporter({ volumes, clock, logger }),
+    volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
+  };
+}
