@@ -1,8 +1,12 @@
-// Deploys, redeploys, rolls back and removes the shop example from the docs, with the CLI and a real daemon.
+// Deploys, redeploys, rolls back and removes the shop example from the docs, with the CLI, a script and a real daemon.
 
 import assert from "node:assert/strict";
-import { copyFile, writeFile } from "node:fs/promises";
+import { execFile } from "node:child_process";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { promisify } from "node:util";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { ROOT } from "../support/source-tree.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "stack", workers: 0 });
@@ -46,6 +50,27 @@ test("a failed migration restores the old password and shows its output", async 
   assert.equal(await lab.run("exec", "shop_db.1", "cat", "/run/secrets/db_password"), "first");
   await setPassword("first");
   assert.equal(await lab.run("stack", "diff", ...FILE), "");
+});
+
+test("the script in the client's guide deploys with the packed package, and reports a rollback", async () => {
+  const run = async (program: string, args: readonly string[], variables = {}): Promise<string> => {
+    const env = { HOME: lab.scratch, PATH: process.env["PATH"], npm_config_update_notifier: "false", ...variables };
+    return (await promisify(execFile)(program, args, { cwd: lab.scratch, env, timeout: 120_000 })).stdout;
+  };
+  const page = await readFile(`${ROOT}/docs/guide/client.md`, "utf8");
+  await writeFile(`${lab.scratch}/deploy.mts`, /```ts\n(.*?)```/s.exec(page)?.[1] ?? "");
+  await writeFile(`${lab.scratch}/package.json`, "{}");
+  const tarball = await run(process.execPath, [`${ROOT}/deploy/packaging/client/main.ts`, "--out", "."]);
+  await run("npm", ["install", "--offline", "--no-audit", tarball.trim()]);
+  const host = `host=unix://${labNodePaths(lab.lab.name, "m1").socket}`;
+  await run("node_modules/.bin/tsswarm", ["context", "create", "prod", "--docker", host]);
+  const deploy = (variables: object): Promise<string> => run(process.execPath, ["deploy.mts"], variables);
+
+  await assert.rejects(deploy({ TABLE: "none" }), { code: 1, stderr: /404 Not Found\n.*stack shop was rolled back/ });
+  assert.match(await deploy({ RELEASE: "2" }), /^shop_web .*\nDeployed\n$/ms);
+  const images = await lab.run("service", "ps", "-f", "desired-state=running", "--format", "{{.Image}}", "shop_web");
+  assert.equal(images, "tsswarm/demo:2\n".repeat(2));
+  assert.match(await deploy({ RELEASE: "2" }), /Up to date\n$/);
 });
 
 test("a removed stack leaves its volume and nothing else", async () => {

@@ -1,4 +1,5 @@
-// Writes the client package's type declarations, which need no other package, not even Node's types.
+// Writes the client package's type declarations, which need no other package, not even Node's types. Declarations
+// that are tagged as internal are left out.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -20,12 +21,15 @@ export function writeDeclarations({ out, root, work }: Readonly<Record<"root" | 
     composite: false,
     declaration: true,
     noCheck: true,
+    stripInternal: true,
     types: [],
   };
   const project = { extends: join(root, "tsconfig.json"), compilerOptions, files: [join(root, `${API}.ts`)] };
   mkdirSync(work, { recursive: true });
   writeFileSync(join(work, "tsconfig.json"), JSON.stringify(project));
   execFileSync(join(root, "node_modules/.bin/tsc"), ["-p", work], { stdio: ["ignore", "inherit", "inherit"] });
+  // Scripts never see the client that operations take, and its types depend on Node's.
+  writeFileSync(join(work, "deploy/client/client.d.ts"), "export type DaemonClient = Record<string, any>;\n");
   const modules = new Set([API]);
   for (const module of modules) {
     const emitted = readFileSync(join(work, `${module}.d.ts`), "utf8");

@@ -13,7 +13,9 @@ import { readSbom } from "../../../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
-import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
+import { LocalService, ResolveImageResponse, VersionResponse } from "../../../../proto/gen/local.ts";
+import type { Handlers } from "../../../../proto/rpc/methods.ts";
+import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
 import { ACCESS } from "../../../../manager/rpc/access.ts";
 import { set } from "../../../support/clusters/network-control.ts";
 import { DASHBOARD_PACKAGES, checkServesPage } from "../../../support/servers/packaged-dashboard.ts";
@@ -46,6 +48,47 @@ try {
 }
 `;
 
+const OPERATIONS = `
+import { type ReasonCode, type StackResult, connect, hasReason, isSwarmError } from "tsswarm-client";
+
+const cluster = await connect({ onWarning: console.log });
+const report = (error: unknown) => console.log(isSwarmError(error) && error.code + " " + error.message);
+const spec = { name: "api", task: { container: { image: "api:1" } } };
+await cluster.createService({ spec, detach: true }, { onProgress: ({ kind }) => console.log(kind) });
+await cluster.updateService({ ref: "api", image: "unreachable:1", detach: true }).catch(report);
+await cluster.removeService({ ref: "api" }, { signal: AbortSignal.abort() }).catch(report);
+const stop = new AbortController();
+await cluster
+  .scaleService({ ref: "api", replicas: 2 }, { signal: stop.signal, onProgress: ({ kind }) => kind === "tasks" && stop.abort() })
+  .catch(report);
+await cluster.removeService({ ref: "api" });
+
+const stack = { name: "shop", files: ["outside.yml"] };
+await cluster.planStack(stack).catch(report);
+await cluster.planStack({ ...stack, text: "" }).catch(report);
+const { steps } = await cluster.planStack({ ...stack, allow: ["fs.read=.."] });
+console.log(steps.map(({ name }) => name).join());
+void ((): Promise<StackResult> => cluster.deployStack(stack));
+void ((code: ReasonCode) => hasReason(undefined, code));
+cluster.close();
+`;
+
+const TYPE_ERRORS = [
+  `cluster.deployStack({ files: ["a.yml"] });`,
+  `cluster.deployStack({ name: "a", allow: ["everything"] });`,
+  `cluster.deployStack({ name: "a" }, { onProgress: (event) => event.step });`,
+  `cluster.scaleService({ ref: "a", replicas: "2" });`,
+  `cluster.moveVolume({ volume: "a", node: "b" }).then((result) => result.absent);`,
+  `hasReason(undefined, "absent");`,
+  `Buffer.alloc(0);`,
+];
+
+function typeCheck(name: string, text: string): Promise<string> {
+  fs.writeFileSync(join(dir, name), text, { mode: 0o644 });
+  const flags = ["--noEmit", "--strict", "--module", "nodenext", "--target", "es2022"];
+  return tool(join(ROOT, "node_modules/.bin/tsc"), ...flags, name);
+}
+
 async function tool(program: string, ...args: readonly string[]): Promise<string> {
   const env = { HOME: dir, PATH: process.env["PATH"], npm_config_audit: "false" };
   return (await promisify(execFile)(program, args, { cwd: dir, env, timeout: 120_000 })).stdout;
@@ -72,6 +115,15 @@ before(async () => {
   fs.writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
   await tool("npm", "install", "--offline", "--ignore-scripts", tarball.trim());
   server.add(ControlService, (await set()).control, ACCESS.control);
+  const local = { resolveImage: LocalService.resolveImage, version: LocalService.version };
+  const handlers: Handlers<typeof local> = {
+    version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
+    resolveImage: ({ reference }) =>
+      Promise.resolve(
+        ResolveImageResponse.create(reference === "unreachable:1" ? { kept: true, warning: "no registry" } : {}),
+      ),
+  };
+  server.add(local, handlers, sameAccess(local, ["local"]));
   await server.listenUnix(socket);
   for (const path of [dir, bin]) fs.chmodSync(path, 0o755);
   for (const path of [home, socket]) fs.chownSync(path, NOBODY.uid ?? -1, NOBODY.gid ?? -1);
@@ -134,9 +186,43 @@ test("commands that need a node say so", async () => {
 });
 
 test("a script passes the type check with no other package, runs and exits", async () => {
-  fs.writeFileSync(join(dir, "script.ts"), SCRIPT, { mode: 0o644 });
-  const flags = ["--noEmit", "--strict", "--module", "nodenext", "--target", "es2022", "script.ts"];
-  await tool(join(ROOT, "node_modules/.bin/tsc"), ...flags);
+  await typeCheck("script.ts", SCRIPT);
   const output = await asUser(join(bin, "node"), [join(dir, "script.ts")], { TSSWARM_HOST: `unix://${socket}` });
   assert.match(output, /^web\nNotFound\nSwarmError: context "absent" does not exist.*\nCancelled\n$/);
+});
+
+test("operations report progress, can be aborted, and read outside a project only with consent", async () => {
+  fs.writeFileSync(join(dir, "outside.env"), "A=1\n", { mode: 0o644 });
+  const file = "services: { web: { image: 'web:${HOME:-1}', env_file: ../outside.env } }";
+  fs.writeFileSync(join(home, "outside.yml"), file, { mode: 0o644 });
+  await typeCheck("operations.ts", OPERATIONS);
+  const output = await asUser(join(bin, "node"), [join(dir, "operations.ts")], { TSSWARM_HOST: `unix://${socket}` });
+  const lines = [
+    "accepted",
+    "no registry",
+    "Unavailable unreachable:1 could not be looked up.*",
+    "Cancelled .*",
+    "Cancelled .*",
+    "FailedPrecondition .*outside.env is outside the project.*",
+    'InvalidArgument a stack needs either "files" or "text"',
+    "shop_default,shop_web",
+  ];
+  assert.match(output, new RegExp(`^${lines.join("\n")}\n$`));
+});
+
+test("each wrong use of an operation is a type error", async () => {
+  const start = 'import { connect, hasReason } from "tsswarm-client"; const cluster = await connect();';
+  const errors = TYPE_ERRORS.map((_line, index) => `wrong.ts\\(${index + 2},.*\n( .*\n)*`);
+  await assert.rejects(typeCheck("wrong.ts", [start, ...TYPE_ERRORS].join("\n")), {
+    stdout: new RegExp(`^${errors.join("")}$`),
+  });
+});
+
+test("the API loads where the platform is not Linux and only its own files can be read", async () => {
+  for (const platform of ["darwin", "win32"]) {
+    const script = `Object.defineProperty(process, "platform", { value: "${platform}" });
+      console.log(typeof (await import("tsswarm-client")).connect);`;
+    const flags = ["--permission", `--allow-fs-read=${dir}`, "--input-type=module", "--eval", script];
+    assert.equal(await asUser(join(bin, "node"), flags), "function\n");
+  }
 });

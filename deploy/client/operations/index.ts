@@ -1,0 +1,20 @@
+// The operations that the client package offers to scripts, with their types. Their names and requests must stay stable.
+
+export { type DrainProgress, type DrainRequest, drainNodes, planDrain } from "./node/drain.ts";
+export { type NodeUpdate, updateNode } from "./node/update.ts";
+export { setRouteMaintenance } from "./route/maintenance.ts";
+export type { ServiceProgress } from "./service/change.ts";
+export { type SteerRequest, rebalanceServices, removeService, steerUpdate } from "./service/control.ts";
+export { type CreateRequest, createService, planCreateService } from "./service/create.ts";
+export type { ImageKept } from "./service/images.ts";
+export type { TaskPlan } from "./service/plan.ts";
+export { type RollbackRequest, planRollbackService, rollbackService } from "./service/rollback.ts";
+export { type ScaleRequest, scaleService } from "./service/scale.ts";
+export { type UpdateRequest, planUpdateService, updateService } from "./service/update.ts";
+export { type StackDeployRequest, deployStack, planStack } from "./stack/deploy.ts";
+export { cancelDeploy, removeStack } from "./stack/stop.ts";
+export { type StackEvent, type StackResult, waitForStack } from "./stack/wait.ts";
+export { type BackupRequest as VolumeBackupRequest, type JobProgress, backupVolume } from "./volume/backup.ts";
+export { type FailoverProgress, type FailoverRequest, failoverVolume } from "./volume/failover.ts";
+export { type MoveProgress, type MoveRequest, moveVolume } from "./volume/move.ts";
+export { type RestoreProgress, type RestoreRequest, restoreVolume } from "./volume/restore.ts";
