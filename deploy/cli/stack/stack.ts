@@ -2,11 +2,11 @@
 // config` needs no daemon client.
 
 import type { Command } from "commander";
-import type { Context } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { FORMAT_HELP, collectFilter } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
-import { addConfig } from "./config.ts";
 import { addDeploy } from "./deploy-flags.ts";
+import { type FileOptions, addFileOptions, sourceOf } from "./files.ts";
 
 const FILTER_HELP = "Filter output based on conditions provided";
 
@@ -72,4 +72,20 @@ export function addStack(command: Command, context: Context): void {
     .action(async (stack: string, options: { detach?: boolean }) =>
       (await import("./progress.ts")).cancel(context, stack, options.detach),
     );
+}
+
+function addConfig(stack: Command, context: Context): void {
+  addFileOptions(stack.command("config"), [])
+    .description("Outputs the final config file, after doing merges and interpolations")
+    .option("--skip-interpolation", "Skip interpolation and output only merged config")
+    .action(async (options: FileOptions) => {
+      const { readProject } = await import("../../client/operations/stack/load.ts");
+      const source = { ...(await sourceOf(context, options)), interpolates: options.skipInterpolation !== true };
+      const project = readProject(source, ({ message }) => warn(context, message));
+      const { printProject } = await import("../../docker/compose/print.ts");
+      const { dialect, hints, warnings } = project.reading;
+      // Compose warns about unset variables, but `docker stack config` does not.
+      for (const line of [...warnings.lines(), ...(dialect === "compose" ? hints.lines() : [])]) warn(context, line);
+      print(context, printProject(project));
+    });
 }
