@@ -7,7 +7,6 @@ import { humanDuration } from "../../proto/base/units.ts";
 import type { NodeVerdict, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
-import { TaskState } from "../../proto/gen/objects.ts";
 import { taskJson } from "../docker/json/objects.ts";
 import type { Json } from "../docker/json/value.ts";
 import { portConflictWarnings } from "../client/operations/service/port-conflicts.ts";

@@ -4,9 +4,9 @@
 import { printDuration } from "../../proto/base/units.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import {
+  type NormalizedStep,
   Action,
   DeploymentState,
-  type NormalizedStep,
   StepKind,
   StepState,
   stepTitle,
@@ -14,12 +14,12 @@ import {
 import { awaitsScaleDown } from "../../proto/model/routes/scale-down.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { applyStep } from "../control/stack/apply.ts";
-import { withDeploymentState, failedDeployment } from "../control/stack/deployments.ts";
+import { failedDeployment, withDeploymentState } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
 import { awaitedGiver, unreleasedText } from "./data-handover.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
-import { type Turn, attempt, updateDeployment, currentStep, updateStep, resume } from "./turn.ts";
+import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
 
 /** `running` means that all tasks are running, but not yet for the monitor period. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
@@ -94,7 +94,7 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
   const isNew = step.action === Action.CREATE;
   // The ports of an existing service are judged by its update.
-  const standing = serviceProgressOf(turn.tx, service, isNew ? turn.now : undefined);
+  const standing = serviceProgressOf(turn.tx, service, isNew ? { judgePortsAtMs: turn.now } : {});
   turn.tx.looked(standing.wanted);
   // The update pass mistakes a process that finished its work for one that exited too early.
   const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;

@@ -15,11 +15,11 @@ import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
-import { type Slot, isFinished, slotsOf, withoutPlaceholder } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { awaitsPorts, isRoutedAndHealthy } from "../../proto/model/routes/closed-ports.ts";
 import { PortDeadline, WRONG_PORT_MS } from "../../proto/model/routes/port-deadline.ts";
+import { type Slot, isFinished, slotsOf, withoutPlaceholder } from "../orchestrator/slots.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -56,8 +56,11 @@ export interface ServiceProgress {
   readonly upAtMs: UnixMs;
 }
 
-/** A wrong port is a failure only if `now` is given. */
-export function serviceProgressOf(tx: ReadTx, service: NormalizedService, now: UnixMs = 0): ServiceProgress {
+export function serviceProgressOf(
+  tx: ReadTx,
+  service: NormalizedService,
+  { judgePortsAtMs }: { readonly judgePortsAtMs?: UnixMs } = {},
+): ServiceProgress {
   const { spec } = service;
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
   const { halted = false, request } = service.jobStatus ?? {};
@@ -71,7 +74,8 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService, now: U
     slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
   const lastStart = latest(running, ({ current }) => current.runningAtMs);
   const ports = new PortDeadline(service, () => tx.tasks.byService(service.id));
-  const hasWrongPort = ({ current }: Slot): boolean => ports.wrongAt(current) <= now;
+  const hasWrongPort = ({ current }: Slot): boolean =>
+    judgePortsAtMs !== undefined && ports.wrongAt(current) <= judgePortsAtMs;
   const hopeless = waiting.filter((slot) => hasWrongPort(slot) || hasFailedPermanently(slot, service));
   const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
   const surplus = surplusOf(tx, service, replicas ?? 0);
@@ -87,7 +91,7 @@ export function serviceProgressOf(tx: ReadTx, service: NormalizedService, now: U
       (surplus > 0 ? `${surplus} more will start when there are more nodes (max_replicas_per_node)` : undefined),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) =>
-      hasWrongPort(slot) ? now - WRONG_PORT_MS : failingSince(slot, service),
+      judgePortsAtMs !== undefined && hasWrongPort(slot) ? judgePortsAtMs - WRONG_PORT_MS : failingSince(slot, service),
     ),
     upAtMs: waiting.some((slot) => isFirstTry(slot) && !hasWrongPort(slot))
       ? Infinity

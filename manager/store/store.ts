@@ -6,7 +6,7 @@ import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
-import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import { type StoreChanges, StoreChange_Action } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Feature, FeatureFinder } from "../../proto/model/feature-finder.ts";
 import { features } from "../../proto/model/features.ts";
@@ -16,7 +16,7 @@ import { logChanges } from "./log-changes.ts";
 import { notAppliedError } from "./not-applied.ts";
 import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
 import { type SaveMode, savedObjects, savedTables } from "./snapshot.ts";
-import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
+import { type Kind, type Objects, KIND_NAMES } from "./kinds.ts";
 import { Tables } from "./tables.ts";
 import { fieldSharing } from "./field-sharing.ts";
 import { Transactions } from "./transaction.ts";
@@ -149,6 +149,23 @@ export class Store implements ReplayTarget {
     });
   }
 
+  /** Runs `fn` as a transaction with the same checks as `update`, then undoes its writes. */
+  dryRun<T>(fn: (tx: WriteTx) => T): T {
+    const tx = this.#begin(this.#now());
+    try {
+      const result = fn(tx);
+      checkBounds(this.#transactions);
+      return result;
+    } finally {
+      this.#transactions.rollback();
+    }
+  }
+
+  #begin(atMs: UnixMs): WriteTx {
+    const levels = { features: this.#features, gate: this.#gate };
+    return this.#transactions.begin({ version: this.#view.version, atMs, levels });
+  }
+
   /** Captures the committed state and returns it as lazily encoded chunks, which `restore` reads concatenated. */
   save(saving: SaveMode = "whole"): Iterable<Uint8Array> {
     return savedTables(this.#committed, saving);
@@ -220,11 +237,7 @@ export class Store implements ReplayTarget {
     if (proposer === undefined) throw notAppliedError("this manager is not accepting changes right now");
     const transactions = this.#transactions;
     const atMs = this.#now();
-    const tx = transactions.begin({
-      version: this.#view.version,
-      atMs,
-      levels: { features: this.#features, gate: this.#gate },
-    });
+    const tx = this.#begin(atMs);
     let answer: T;
     try {
       answer = fn(tx);

@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { withReplicaCount, withScaledCount, FIXED_COUNT_HINT } from "../../../proto/model/service/autoscale.ts";
+import { FIXED_COUNT_HINT, withReplicaCount, withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -42,16 +42,19 @@ export function trialStatus(
 export function checkAgainstAutoscaler(
   view: ReadTx,
   service: NormalizedService,
-  { requested, version }: { readonly requested: NormalizedServiceSpec | undefined; readonly version: number },
+  {
+    requested,
+    version,
+  }: { readonly requested: NormalizedServiceSpec | undefined; readonly version: number | undefined },
 ): readonly string[] {
   const { meta, revision, scaling, spec } = service;
   const staysScaled = spec.autoscale !== undefined && (requested ?? spec).autoscale !== undefined;
   const setsCount = staysScaled && requested !== undefined && replicasOf(requested) !== replicasOf(spec);
   const setsOnlyCount = setsCount && hasSameSettings({ ...requested, mode: spec.mode }, spec);
   const sinceVersion = scaling?.revision === revision ? scaling.sinceVersion : 0;
-  const isOnlyScaled = sinceVersion > 0 && version >= sinceVersion && version <= view.version;
+  const isOnlyScaled = version !== undefined && sinceVersion > 0 && version >= sinceVersion && version <= view.version;
   if (version !== meta.version && isOnlyScaled && staysScaled && !setsOnlyCount) return [];
-  checkVersion({ found: meta.version, requested: version });
+  if (version !== undefined) checkVersion({ found: meta.version, requested: version });
   const message = `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`;
   if (setsOnlyCount) throw new SwarmError("FailedPrecondition", message);
   if (spec.autoscale !== undefined && !staysScaled && replicasOf(requested ?? spec) === 0)

@@ -29,12 +29,9 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[]
   const { driver } = logConfigOf(container);
   const stored = liveServiceNamed(view, spec.name);
   if (stored === undefined) return [];
-  // A plan asks before the spec is stored.
-  const service =
-    stored.spec === spec ? stored : { ...stored, spec, previousSpec: stored.spec, updateStatus: undefined };
   const isKept = view.tasks
     .byService(stored.id)
-    .some((task) => wantsToRun(task.desiredState) && keepsOlderLog(task, service));
+    .some((task) => wantsToRun(task.desiredState) && keepsOlderLog(task, stored));
   if (!isKept || (!COLLECTOR_DRIVERS.includes(driver) && container.logDriver !== driver)) return [];
   return [
     `in an upgraded cluster, running tasks keep their log settings until they are replaced: run 'tsswarm service update --force ${spec.name}'`,

@@ -3,7 +3,6 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
 import {
   type CreateServiceRequest,
   type CreateServiceResponse,
@@ -12,51 +11,31 @@ import {
   type ListServicesResponse,
   type RefRequest,
   type RemoveResponse,
-  type UpdateServiceRequest,
   ServiceWithCounts,
 } from "../../../proto/gen/control.ts";
 import { Revision, Service } from "../../../proto/gen/objects.ts";
-import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import {
-  type NormalizedService,
-  type NormalizedServiceSpec,
-  normalizeService,
-  normalizeServiceSpec,
-} from "../../../proto/model/objects.ts";
-import { isIngressPort } from "../../../proto/model/network/port.ts";
-import { keptRoutes } from "../../../proto/model/routes/kept-options.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { SERVICE_MODES, modeOf } from "../../../proto/model/service/mode.ts";
-import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
-import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
+import { paginate } from "../../../proto/rpc/pages.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { Store } from "../../store/store.ts";
-import type { ReadTx } from "../../store/tx.ts";
-import { homeWarnings } from "../../volumes/warnings.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { markSilentRemoval, removalWarnings } from "../backups/schedule.ts";
-import { withFileVersions } from "../secrets/references.ts";
-import { checkHostSysctls } from "../validate/host-sysctls.ts";
-import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
-import { checkConflicts, networkWarnings, withNetworkIds } from "./networks.ts";
-import { allowListWarnings } from "./allow-warnings.ts";
-import { noEffectWarnings } from "./no-effect.ts";
-import { type RollbackDeps, withEffectiveDigest, withSupportedDigest } from "./image.ts";
-import { effectiveSpec } from "./effective.ts";
+import { compareText } from "../text.ts";
+import { type RollbackDeps, withSupportedDigest } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
-import { logWarnings, omittedLogWarnings } from "./log-warnings.ts";
+import { omittedLogWarnings } from "./log-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { serviceWithCounts } from "./counts.ts";
-import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
-import { autoscaleWarnings, checkedScaling } from "./autoscale.ts";
-import { compareText } from "../text.ts";
-import { validateServiceSpec } from "../validate/service.ts";
-import { fieldError } from "../validate/fields.ts";
-import { routeWarnings } from "../routes/sources.ts";
+import { checkedScaling } from "./autoscale.ts";
+import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
+import { resolveReferences } from "./references.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -65,42 +44,47 @@ export interface ServiceDeps extends RollbackDeps {
   readonly leaderId?: string;
 }
 
-/** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
-export async function createService(
+/** The service as its transaction sees it. */
+export interface WrittenService {
+  readonly service: NormalizedService;
+  readonly warnings: readonly string[];
+}
+
+export type ServiceWrite = (tx: WriteTx) => WrittenService;
+
+export function createService(
   deps: ServiceDeps,
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const requested = checkedScaling(
-    effectiveSpec(deps.store.view(), checkedSpec(request), { before: undefined, store: deps.store }),
-    undefined,
-  );
-  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
-  const id = newId(deps.random);
-  const revisionId = newId(deps.random);
-  await deps.store.update((tx) => {
-    const spec = withSupportedDigest(
-      tx,
-      withNetworkIds(tx, withEffectiveDigest(withFileVersions(tx, requested), { before: undefined, isResolved: true })),
-    );
+  return commitService(deps.store, createWrite(deps, request, context));
+}
+
+export async function commitService(store: Store, write: ServiceWrite): Promise<CreateServiceResponse> {
+  const { service, warnings } = await store.update(write);
+  return { service: findService(store.view(), service.id), warnings };
+}
+
+/** The write throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
+export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, context: CallContext): ServiceWrite {
+  return (tx) => {
+    const requested = checkedScaling(preparedSpec(tx, request, { store: deps.store }), undefined);
+    const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
+    const id = newId(deps.random);
+    const spec = withSupportedDigest(tx, resolveReferences(tx, requested));
     if (liveServiceNamed(tx, spec.name) !== undefined)
       throw new SwarmError(
         "AlreadyExists",
         `name conflicts with an existing object: service ${spec.name} already exists`,
       );
-    checkConflicts(tx, id, spec);
-    checkHostSysctls(tx, spec);
+    checkAgainstCluster(tx, { id, spec });
     checkNotRenamed(tx, spec);
-    const author = authorOf(tx, context, deps.leaderId);
-    const service = normalizeService(Service.create({ id, spec, specVersion: 1 }));
-    tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
+    const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
+    tx.services.create(addRevision(tx, normalizeService(Service.create({ id, spec, specVersion: 1 })), revision));
+    const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);
-  });
-  const service = findService(deps.store.view(), id);
-  const warnings = warningsOf(deps.store.view(), service.spec, request.imageVolumes);
-  return {
-    service,
-    warnings: [...warnings, ...renameWarnings(deps.store.view(), service), ...omittedLogWarnings(request, service)],
+    const warnings = [...warningsOf(tx, service.spec, request.imageVolumes), ...renameWarnings(tx, service)];
+    return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
   };
 }
 
@@ -138,45 +122,6 @@ export async function removeService(
   });
   const warnings = removalWarnings(spec);
   return warnings.length === 0 ? { id } : { id, warning: warnings.join("\n") };
-}
-
-/** Throws InvalidArgument for an invalid spec. */
-export function checkedSpec(
-  request: CreateServiceRequest | UpdateServiceRequest,
-  before?: NormalizedServiceSpec,
-): NormalizedServiceSpec {
-  if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
-  const spec = normalizeServiceSpec(request.spec);
-  validateServiceSpec({ ...spec, routes: spec.routes && keptRoutes(spec.routes, { stored: before?.routes }) });
-  checkImageVolumes(request.imageVolumes);
-  return spec;
-}
-
-/** Returns warnings about settings that are valid but may be unexpected. */
-export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
-  return [
-    ...noEffectWarnings(view, spec),
-    ...hostPortWarnings(spec),
-    ...autoscaleWarnings(spec),
-    ...networkWarnings(view, spec),
-    ...routeWarnings(view, spec),
-    ...allowListWarnings(view, spec),
-    ...logWarnings(view, spec),
-    ...storageWarnings(view, spec, imageVolumes),
-    ...homeWarnings(view, spec),
-    ...dockerPathWarnings(spec.task.container),
-  ];
-}
-
-function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
-  const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
-  const replicas = peakReplicas(spec) ?? 0;
-  if (fixed.length === 0 || replicas < 2) return [];
-  const ports = shortList(
-    fixed.map((port) => String(port.publishedPort)),
-    10,
-  );
-  return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
 }
 
 function live(view: ReadTx): NormalizedService[] {

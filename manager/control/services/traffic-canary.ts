@@ -10,19 +10,17 @@ import { isCanaryTask, pendingCanary } from "../../../proto/model/routes/canary.
 import { taskRoutesOf } from "../../../proto/model/routes/routes.ts";
 import { modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
 import { isRollback, isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
-import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
-import { unshareableVolumeError, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
+import { singleWriterMounts, unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
-import { checkCanaryBase } from "./rollback-checks.ts";
 
 const FLAG = "--canary-traffic";
 const SHARE = { min: 0.01, max: 0.99 } as const;
 const DURATION_MS = { min: 1_000, max: 86_400_000, default: 300_000 } as const;
 
-/** `after` is the service as an update without a canary would leave it. */
+/** `after` is the service with the new spec, and with the baseline as its previous spec. */
 interface Change {
   readonly before: NormalizedService;
   readonly after: NormalizedService;
@@ -46,11 +44,9 @@ export function withRequestedCanary(
     specObstacle({ ...change, after }) ?? baselineObstacle(tx, { ...change, after }) ?? sizeObstacle(after, canary);
   if (obstacle !== undefined)
     throw new SwarmError("FailedPrecondition", `service ${after.spec.name} cannot have a traffic canary: ${obstacle}`);
-  checkCanaryBase(tx, after);
   return after;
 }
 
-/** The baseline becomes the previous spec, so that `service rollback` never returns to an earlier canary. */
 export function withTrafficCanary(service: NormalizedService, canary: TrafficCanary, atMs: number): NormalizedService {
   const updateStatus = UpdateStatus.create({
     state: UpdateStatus_State.UPDATING,
@@ -59,7 +55,7 @@ export function withTrafficCanary(service: NormalizedService, canary: TrafficCan
     canary: Math.max(1, canaryTaskCount(service, canary)),
     trafficCanary: canary,
   });
-  return { ...service, previousSpec: workingSpecOf(service), workingSpec: undefined, updateStatus };
+  return { ...service, updateStatus };
 }
 
 /** An update without a canary applies to all tasks, which a user who changes some other setting may not expect. */

@@ -6,7 +6,11 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { isJob, modeOf } from "../../../proto/model/service/mode.ts";
@@ -20,15 +24,12 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
-import { checkHostSysctls } from "../validate/host-sysctls.ts";
-import { checkVolumeSizes } from "../validate/volume-sizes.ts";
+import { checkNumber, fieldError } from "../validate/fields.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
-import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
+import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
 import { omittedLogWarnings } from "./log-warnings.ts";
-import { withEffectiveDigest, withSupportedDigest } from "./image.ts";
-import { effectiveSpec } from "./effective.ts";
-import { checkConflicts } from "./networks.ts";
+import { withSupportedDigest } from "./image.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { renameWarnings } from "./second-writer.ts";
@@ -36,11 +37,14 @@ import { resumed, staysPaused } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
-import { checkNumber, fieldError } from "../validate/fields.ts";
+import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 
 const CANARY_MAX = 100_000;
 
 type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
+
+/** A plan has no version. */
+type UpdateRequest = Omit<UpdateServiceRequest, "version"> & { readonly version?: number };
 
 /** The new spec, and the action recorded in the revision. */
 interface Change {
@@ -53,76 +57,66 @@ interface Change {
  * Throws OutOfSequence for a stale version. The name and mode cannot change. The previous spec is retained, and every
  * change creates a revision. An identical spec only resumes a paused update, as in Docker.
  */
-export async function updateService(
+export function updateService(
   deps: ServiceDeps,
   request: UpdateServiceRequest,
   context: CallContext,
 ): Promise<UpdateServiceResponse> {
-  const found = findService(deps.store.view(), request.id);
-  const requested = request.rollbackTo === undefined ? checkedSpec(request, found.spec) : undefined;
-  checkCanary(request);
-  if (requested === undefined) checkImageVolumes(request.imageVolumes);
-  const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
-  const { id } = found;
-  const revisionId = newId(deps.random);
-  const ignored: string[] = [];
-  await deps.store.update((tx) => {
-    const service = findService(tx, id);
-    const { spec: before } = service;
-    const merged =
-      requested &&
-      withEffectiveDigest(
-        effectiveSpec(
-          tx,
-          withScheduleSettingsOf(before, request.knowsUserns === true ? requested : withUsernsOf(before, requested)),
-          {
-            before,
-            store: deps.store,
-          },
-        ),
-        {
-          before,
-          isResolved: request.imageResolved === true,
-        },
-      );
-    ignored.push(...checkAgainstAutoscaler(tx, service, { requested: merged, version: request.version }));
-    const change = merged === undefined ? rollbackChange(tx, service, request) : forward(merged);
-    checkImmutable(service, change.spec, request);
-    const spec = withSupportedDigest(
-      tx,
-      change.isRollback
-        ? checkedRollback(deps, tx, { service, to: change.spec })
-        : checkedUpdate(
-            tx,
-            service,
-            request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, service.spec),
-          ),
-    );
-    const after = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
-    const changed = withRequestedCanary(tx, { before: service, after }, request);
-    if (request.canary !== undefined) checkCanaryBase(tx, changed);
-    addServiceCredentials(tx, changed, logins);
-    if (changed === service) return;
-    if (hasSameSettings(changed.spec, service.spec)) tx.services.update(changed);
-    else {
-      const author = authorOf(tx, context, deps.leaderId);
-      tx.services.update(addRevision(tx, changed, { id: revisionId, author, action: change.action }));
-    }
-  });
-  const service = findService(deps.store.view(), id);
-  const warnings = [
-    ...ignored,
-    ...endedCanaryWarnings({ before: found, after: service }),
-    ...renameWarnings(deps.store.view(), { before: found.spec, spec: service.spec }),
-    ...backupWarnings(found.spec, service.spec),
-    ...(service.specVersion === found.specVersion ? [] : rollbackWarnings(service)),
-    ...warningsOf(deps.store.view(), service.spec, request.imageVolumes),
-  ];
-  return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
+  return commitService(deps.store, updateWrite(deps, request, context));
 }
 
-/** Clients before 0.3.0 drop the mode when they write a spec back, which would run the tasks as the host's root. */
-function withUsernsOf(before: NormalizedServiceSpec, requested: NormalizedServiceSpec): NormalizedServiceSpec {
+export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: CallContext): ServiceWrite {
+  return (tx) => {
+    const before = findService(tx, request.id);
+    const { canary = 0, imageResolved: isResolved = false, imageVolumes, rollbackTo, version } = request;
+    const sent = { imageVolumes, spec: withDroppedSettings(request, before.spec) };
+    const options = { before: before.spec, store: deps.store, isResolved };
+    const requested = rollbackTo === undefined ? preparedSpec(tx, sent, options) : undefined;
+    checkCanary(request);
+    if (requested === undefined) checkImageVolumes(imageVolumes);
+    const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
+    const ignored = checkAgainstAutoscaler(tx, before, { requested, version });
+    const change = requested === undefined ? rollbackChange(tx, before, request) : forward(requested);
+    checkImmutable(before, change.spec, request);
+    const resolved = change.isRollback
+      ? checkedRollback(deps, tx, { service: before, to: change.spec })
+      : resolveReferences(
+          tx,
+          request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, before.spec),
+          before.spec,
+        );
+    if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec: resolved }, before);
+    const spec = withSupportedDigest(tx, resolved);
+    const splitsTraffic = request.trafficCanary !== undefined;
+    const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
+    const changed = withRequestedCanary(tx, { before, after }, request);
+    if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
+    addServiceCredentials(tx, changed, logins);
+    const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: change.action };
+    if (changed !== before)
+      tx.services.update(hasSameSettings(changed.spec, before.spec) ? changed : addRevision(tx, changed, revision));
+    const service = findService(tx, before.id);
+    const warnings = [
+      ...ignored,
+      ...endedCanaryWarnings({ before, after: service }),
+      ...renameWarnings(tx, { before: before.spec, spec: service.spec }),
+      ...backupWarnings(before.spec, service.spec),
+      ...(service.specVersion === before.specVersion ? [] : rollbackWarnings(service)),
+      ...warningsOf(tx, service.spec, imageVolumes),
+      ...omittedLogWarnings(request, service),
+    ];
+    return { service, warnings };
+  };
+}
+
+/** Restores what older clients drop when they write a spec back. */
+function withDroppedSettings(
+  { knowsUserns, spec }: UpdateRequest,
+  before: NormalizedServiceSpec,
+): NormalizedServiceSpec | undefined {
+  const requested = spec && withScheduleSettingsOf(before, normalizeServiceSpec(spec));
+  if (requested === undefined || knowsUserns === true) return requested;
+  // Clients before 0.3.0 drop the mode, which would run the tasks as the host's root.
   const { task } = requested;
   const usernsMode = task.container.usernsMode || before.task.container.usernsMode;
   return { ...requested, task: { ...task, container: { ...task.container, usernsMode } } };
@@ -153,19 +147,7 @@ export function withEarlierSpec(
   return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
 }
 
-function checkedUpdate(
-  tx: ReadTx,
-  service: NormalizedService,
-  requested: NormalizedServiceSpec,
-): NormalizedServiceSpec {
-  const spec = resolveReferences(tx, requested, service.spec);
-  checkConflicts(tx, service.id, spec);
-  checkHostSysctls(tx, spec, service.spec);
-  checkVolumeSizes(tx, spec, service);
-  return spec;
-}
-
-function checkCanary({ canary, rollbackTo, trafficCanary }: UpdateServiceRequest): void {
+function checkCanary({ canary, rollbackTo, trafficCanary }: UpdateRequest): void {
   if (trafficCanary !== undefined && rollbackTo !== undefined)
     throw fieldError("trafficCanary", "a rollback applies to all tasks: it cannot be combined with --canary-traffic");
   if (canary === undefined) return;
@@ -193,7 +175,7 @@ function forward(spec: NormalizedServiceSpec): Change {
 }
 
 /** Throws FailedPrecondition if there is no spec to roll back to. */
-function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0 }: UpdateServiceRequest): Change {
+function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0 }: UpdateRequest): Change {
   const { name } = service.spec;
   if (rollbackTo === 0) {
     if (service.previousSpec === undefined)
@@ -216,7 +198,12 @@ function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0
 function changedService(
   tx: TimedTx,
   service: NormalizedService,
-  { spec: requested, isRollback, canary }: Change & { readonly canary: number },
+  {
+    spec: requested,
+    isRollback,
+    canary,
+    splitsTraffic,
+  }: Change & { readonly canary: number; readonly splitsTraffic?: boolean },
 ): NormalizedService {
   const spec = checkedScaling(requested, service.spec);
   const { task } = service.spec;
@@ -229,10 +216,12 @@ function changedService(
   }
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUpdateInProgress(status) || isPaused(status));
-  // Rolling back a canary must not give every task the canary that it replaced.
-  const baseline = canary > 0 && (status?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
-  const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : baseline) ?? service.spec;
-  const ran = isMidUpdate ? service.workingSpec : (baseline ?? lastWorkingSpec(tx, service, tx.atMs));
+  const replacesCanary = canary > 0 && (status?.canary ?? 0) > 0;
+  const baseline = (replacesCanary ? workingSpecOf(service) : undefined) ?? lastWorkingSpec(tx, service, tx.atMs);
+  // Rolling back a canary must return to its baseline, never to an earlier canary.
+  const target = replacesCanary || splitsTraffic === true ? baseline : undefined;
+  const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : target) ?? service.spec;
+  const ran = isMidUpdate ? service.workingSpec : baseline;
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,

@@ -16,14 +16,14 @@ import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
-import { warningsOf } from "../services/services.ts";
 import { omittedLogWarnings } from "../services/log-warnings.ts";
+import { resolveReferences } from "../services/references.ts";
+import { warningsOf } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
-import { sortByDependencies, runsOnce } from "./order.ts";
+import { runsOnce, sortByDependencies } from "./order.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
-import { resolveReferences } from "../services/references.ts";
 
 const kind = StepKind.SERVICE;
 

@@ -11,22 +11,18 @@ import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
-import { withEffectiveDigest } from "../services/image.ts";
-import { effectiveSpec } from "../services/effective.ts";
 import { withExplicitSharing } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
-import { checkImageVolumes } from "../services/storage-warnings.ts";
-import { validateServiceSpec } from "../validate/service.ts";
 import { fieldError } from "../validate/fields.ts";
+import { resolveReferences } from "../services/references.ts";
+import { checkedScaling } from "../services/autoscale.ts";
+import { preparedSpec } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
-import { resolveReferences } from "../services/references.ts";
-import { checkedScaling } from "../services/autoscale.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -38,14 +34,11 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack, store } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  const written = withExplicitSharing(labelled(requested.spec, stack));
-  validateServiceSpec(withKeptSettings(written, before?.spec));
-  const meant = checkedScaling(effectiveSpec(view, written, { before: before?.spec, store }), before?.spec);
-  checkImageVolumes(requested.imageVolumes);
+  const written = { ...requested, spec: withExplicitSharing(labelled(requested.spec, stack)) };
+  const meant = checkedScaling(preparedSpec(view, written, { before: before?.spec, store }), before?.spec);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const pinned = withEffectiveDigest(meant, { before: before?.spec, isResolved: true });
-  const spec = before === undefined ? pinned : withoutCosmeticChanges(withSameImage(pinned, before), before);
+  const spec = before === undefined ? meant : withoutCosmeticChanges(withSameImage(meant, before), before);
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };

@@ -7,8 +7,8 @@ import {
   type DeployStackRequest,
   type DeployStackResponse,
   type Deployment,
-  PlannedStep,
   type StackRequest,
+  PlannedStep,
 } from "../../../proto/gen/stacks.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
@@ -64,6 +64,8 @@ export async function* deployStack(
   if (dryRun) {
     await planStack(draft, stack, options);
     deps.admitStack?.(real, draft);
+    // The draft accepts features that the real store rejects until all managers are upgraded.
+    for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
   } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await planStack(draft, stack, options);

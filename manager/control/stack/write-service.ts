@@ -14,24 +14,23 @@ import {
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { isJob, scheduleOf } from "../../../proto/model/service/mode.ts";
 import {
-  Action,
-  type NormalizedStep,
-  StepState,
   type NormalizedDeployment,
+  type NormalizedStep,
+  Action,
+  StepState,
 } from "../../../proto/model/service/stack.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { checkHostSysctls } from "../validate/host-sysctls.ts";
-import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { serviceWithCounts } from "../services/counts.ts";
-import { checkClaims, checkConflicts } from "../services/networks.ts";
+import { checkClaims } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
 import { promoted, staysPaused } from "../services/steer-update.ts";
 import { lastWorkingSpec } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
+import { checkAgainstCluster } from "../services/prepare.ts";
 import { takeMaintenance } from "./take-maintenance.ts";
 import { yieldTo } from "./take-routes.ts";
 
@@ -60,9 +59,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const remembered = withRollbackSpec(tx, step);
   const service = before === undefined ? created(writer, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
-  checkConflicts(tx, service.id, spec);
-  checkHostSysctls(tx, spec, before?.spec);
-  checkVolumeSizes(tx, spec, before);
+  checkAgainstCluster(tx, { id: service.id, spec }, before);
   put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack deploy");
   return { ...remembered, objectId: service.id, specVersion: service.specVersion, backups: spec.backups };
 }

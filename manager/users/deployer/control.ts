@@ -50,8 +50,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     const response = await handle(result.spec);
     return { ...response, warnings: [...result.warnings, ...response.warnings] };
   };
-  const admitPlan: PlanDeps["admitPlan"] = (change) =>
-    checkWrites(view, user, [{ kind: "service", action: "update", ...change }]);
+  const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
   return {
     ...intercept(ControlService, ({ name }) => {
       throw denied(user, `may not call ${rpcName(name)}`);
@@ -67,7 +66,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     },
     planService: async (request, context) => {
       const before = request.id === "" ? undefined : service(request.id);
-      return confined({ before, spec: request.spec }, (spec) =>
+      return confined({ before, spec: request.rollbackTo === undefined ? request.spec : undefined }, (spec) =>
         planService({ ...deps, admitPlan }, { ...request, id: before?.id ?? "", spec }, context),
       );
     },

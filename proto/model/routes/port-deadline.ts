@@ -31,8 +31,8 @@ export class PortDeadline {
   }
 
   /** When a task with a wrong port fails, or Infinity for any other. A change of its listeners counts as progress. */
-  wrongAt(task: NormalizedTask): UnixMs {
-    return this.#isWrong(task) ? task.meta.updatedAtMs + WRONG_PORT_MS : Infinity;
+  wrongAt(task: NormalizedTask, changedAtMs: UnixMs = task.meta.updatedAtMs): UnixMs {
+    return this.#isWrong(task) ? changedAtMs + WRONG_PORT_MS : Infinity;
   }
 
   /** A program that listens, but not on a port that is new to the service, is probably not just slow. */

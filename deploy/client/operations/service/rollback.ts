@@ -35,10 +35,10 @@ export async function planRollbackService(
   const spec = await earlierSpec(client, service, revision);
   const missing = revision === 0 ? "previous specification" : `revision ${revision}`;
   if (spec === undefined) throw new SwarmError("FailedPrecondition", `service ${ref} has no ${missing}`);
-  // In a request, absent schedules would keep the current ones.
+  // Older managers plan an update, in which absent schedules would keep the current ones.
   const backups = spec.backups ?? (service.spec.backups && { schedules: [] });
   const imageVolumes = await imageVolumesOf(client, spec);
-  return planService(client, { id: service.id, spec: { ...spec, backups }, imageVolumes });
+  return planService(client, { id: service.id, spec: { ...spec, backups }, imageVolumes, rollbackTo: revision });
 }
 
 async function earlierSpec(

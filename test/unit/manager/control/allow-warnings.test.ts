@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { warningsOf } from "../../../../manager/control/services/services.ts";
 import { RouteList } from "../../../../proto/gen/route-specs.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
+import { warningsOf } from "../../../../manager/control/services/prepare.ts";
 import { addCluster, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 

@@ -5,25 +5,29 @@ import { printDuration } from "../../../../../proto/base/units.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { PortDeadline, reportsClosedPorts } from "../../../../../proto/model/routes/port-deadline.ts";
+import { updatePlanOf } from "../../../../../proto/model/service/update-plan.ts";
 
 export class PortWait {
   /** By task ID, on this host's clock. */
-  #sinceMs: ReadonlyMap<string, number> = new Map();
+  #waiting = new Map<string, { task: NormalizedTask; sinceMs: number; changedMs: number }>();
 
   /** As of the last check. */
   get isWaiting(): boolean {
-    return this.#sinceMs.size > 0;
+    return this.#waiting.size > 0;
   }
 
   /** Returns the error once a task has waited too long. */
-  check(service: NormalizedService, all: Iterable<NormalizedTask>, nowMs: number): string | undefined {
-    const tasks = [...all];
-    const waiting = tasks.filter((task) => task.specVersion === service.specVersion && reportsClosedPorts(task));
-    this.#sinceMs = new Map(waiting.map(({ id }) => [id, this.#sinceMs.get(id) ?? nowMs]));
+  check(service: NormalizedService, tasks: readonly NormalizedTask[], nowMs: number): string | undefined {
     const deadline = new PortDeadline(service, () => tasks);
-    for (const task of waiting) {
+    const { progressDeadlineMs } = updatePlanOf(service.spec.update);
+    const earlier = this.#waiting;
+    this.#waiting = new Map();
+    for (const task of tasks.filter((each) => each.specVersion === service.specVersion && reportsClosedPorts(each))) {
+      const seen = earlier.get(task.id) ?? { task, sinceMs: nowMs, changedMs: nowMs };
+      const changedMs = seen.task.meta.updatedAtMs === task.meta.updatedAtMs ? seen.changedMs : nowMs;
+      this.#waiting.set(task.id, { ...seen, task, changedMs });
+      if (nowMs < Math.min(deadline.wrongAt(task, changedMs), seen.sinceMs + progressDeadlineMs)) continue;
       const limitMs = deadline.limitMs(task);
-      if (nowMs - (this.#sinceMs.get(task.id) ?? nowMs) < limitMs) continue;
       return [
         `service did not converge within ${printDuration(limitMs)}: task ${taskName(task)}: ${task.status.error}`,
         "The task is served as soon as it accepts connections. To wait longer, set --update-progress-deadline.",

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import {
+  type UpdateServiceRequest,
   ListNodesResponse,
   StoreChange_Action,
-  type UpdateServiceRequest,
   WatchMessage,
 } from "../../../../../proto/gen/control.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
@@ -47,6 +47,7 @@ async function update(
             ...WatchMessage.create(),
             changes: [{ action: StoreChange_Action.UPDATE, object }],
           });
+          if (status === PENDING) yield WatchMessage.create();
         }
       },
     },

@@ -37,6 +37,14 @@ test("a task has its progress deadline, unless it listens elsewhere and the port
   assert.equal(minutesUntilFailure([listening(ELSEWHERE)], 0), undefined);
 });
 
+test("a slow task that then opens another port has a minute from that change, as in an update", () => {
+  const [service, wait, opened] = [normalizeService(Service.create()), new PortWait(), listening(ELSEWHERE)];
+  const changed = [{ ...opened, meta: { ...opened.meta, updatedAtMs: opened.meta.updatedAtMs + 1 } }];
+  assert.equal(wait.check(service, [listening([])], 0), undefined);
+  assert.equal(wait.check(service, changed, 120_000), undefined);
+  assert.match(wait.check(service, changed, 180_000) ?? "", /did not converge within 1m/);
+});
+
 test("the error names the fix, also among many listeners, and viewers see it", () => {
   const many = Array.from({ length: 50 }, (_, index) => ({ address: "0.0.0.0", port: index + 1 }));
   for (const [listeners, expected] of [

@@ -19,6 +19,7 @@ import {
 import { normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
 import { replicasOf } from "../../../../../proto/model/service/mode.ts";
 import { splitWords } from "../../../../../proto/parse/words.ts";
+import { editedSpec } from "../../../../../deploy/client/operations/service/update.ts";
 
 function spec(given: Record<string, unknown>, args: readonly string[] = []): ReturnType<typeof normalizeServiceSpec> {
   return normalizeServiceSpec(
@@ -74,20 +75,8 @@ test("update adds, replaces and removes", () => {
     publish: ["published=8080,target=80,mode=host"],
     constraint: ["node.labels.zone==a"],
   });
-  const after = normalizeServiceSpec(
-    updatedSpec(
-      before,
-      {
-        envAdd: ["C=3", "B=4"],
-        envRm: ["A"],
-        publishRm: ["80"],
-        constraintRm: ["node.labels.zone == a"],
-        image: "web:2",
-        force: true,
-      },
-      {},
-    ),
-  );
+  const given = { envAdd: ["C=3", "B=4"], envRm: ["A"], publishRm: ["80"], constraintRm: ["node.labels.zone == a"] };
+  const after = editedSpec(updatedSpec(before, given, {}), { image: "web:2", force: true });
   assert.deepEqual(after.task.container.env, ["B=4", "C=3"]);
   assert.deepEqual(after.endpoint.ports, []);
   assert.deepEqual(after.task.placement.constraints, []);

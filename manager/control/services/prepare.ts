@@ -1,0 +1,94 @@
+// The steps that create, update, their plans and stack deploy share: they validate and complete a requested spec, check
+// it against the cluster, and find its warnings.
+
+import { shortList } from "../../../proto/base/short-list.ts";
+import type { CreateServiceRequest } from "../../../proto/gen/control.ts";
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
+import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
+import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
+import { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { homeWarnings } from "../../volumes/warnings.ts";
+import { checkedBackups } from "../backups/schedule.ts";
+import { routeWarnings } from "../routes/sources.ts";
+import { fieldError } from "../validate/fields.ts";
+import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { validateServiceSpec } from "../validate/service.ts";
+import { checkVolumeSizes } from "../validate/volume-sizes.ts";
+import { allowListWarnings } from "./allow-warnings.ts";
+import { autoscaleWarnings } from "./autoscale.ts";
+import { withEffectiveDigest } from "./image.ts";
+import { logWarnings } from "./log-warnings.ts";
+import { withEffectiveMounts } from "./mounts.ts";
+import { checkConflicts, networkWarnings } from "./networks.ts";
+import { noEffectWarnings } from "./no-effect.ts";
+import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
+
+type SpecRequest = Pick<CreateServiceRequest, "spec" | "imageVolumes">;
+
+interface PrepareOptions {
+  readonly store: Pick<Store, "supports">;
+  readonly before?: NormalizedServiceSpec | undefined;
+  /** False if the client may have sent the stored digest back with another image name. */
+  readonly isResolved?: boolean;
+}
+
+/** Keeps the settings that the client left out. References stay names. Throws InvalidArgument for an invalid spec. */
+export function preparedSpec(
+  view: ReadTx,
+  request: SpecRequest,
+  { before, isResolved = true, store }: PrepareOptions,
+): NormalizedServiceSpec {
+  if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
+  const kept = withKeptSettings(normalizeServiceSpec(request.spec), before);
+  // An invalid policy must not pass for the empty one, which removes autoscaling.
+  validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
+  checkImageVolumes(request.imageVolumes);
+  const spec = checkedBackups(view, withEffectiveMounts(kept, { before, store }), before);
+  return withEffectiveDigest(spec, { before, isResolved });
+}
+
+/** Throws if the spec, whose references are resolved, conflicts with other services, the hosts or its volumes. */
+export function checkAgainstCluster(
+  view: ReadTx,
+  { id, spec }: Pick<NormalizedService, "id" | "spec">,
+  before?: NormalizedService,
+): void {
+  checkConflicts(view, id, spec);
+  checkHostSysctls(view, spec, before?.spec);
+  checkVolumeSizes(view, spec, before);
+}
+
+/** Returns warnings about settings that are valid but may be unexpected. */
+export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
+  return [
+    ...noEffectWarnings(view, spec),
+    ...hostPortWarnings(spec),
+    ...autoscaleWarnings(spec),
+    ...networkWarnings(view, spec),
+    ...routeWarnings(view, spec),
+    ...allowListWarnings(view, spec),
+    ...logWarnings(view, spec),
+    ...storageWarnings(view, spec, imageVolumes),
+    ...homeWarnings(view, spec),
+    ...dockerPathWarnings(spec.task.container),
+  ];
+}
+
+function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
+  const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
+  const replicas = peakReplicas(spec) ?? 0;
+  if (fixed.length === 0 || replicas < 2) return [];
+  const ports = shortList(
+    fixed.map((port) => String(port.publishedPort)),
+    10,
+  );
+  return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
+}
