@@ -1,4 +1,4 @@
-// Which directory may import which files and packages. tidy.test.ts enforces this table.
+// Which directory may import which files and packages. tidy.test.ts enforces these tables.
 
 interface Layer {
   readonly name: string;
@@ -31,6 +31,15 @@ const MARKUP = {
   because: "names, labels and logs must stay text",
 };
 const PURE = [CLOCK, RANDOM, WAITING];
+
+/** The entries of deploy/, from low to high. Each may import only itself and those of earlier rows. */
+export const DEPLOY_ORDER: readonly (readonly string[])[] = [
+  ["docker", "version.ts"],
+  ["client", "config-file.ts"],
+  ["lab", "dashboard"],
+  ["daemon", "cli"],
+  ["packaging"],
+];
 
 const LAYERS: readonly Layer[] = [
   { name: "proto/gen", files: /^proto\/gen\//, may: /^proto\/gen\//, packages: ANY },
@@ -274,19 +283,13 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/client",
     files: /^deploy\/client\//,
-    may: /^(proto\/|deploy\/(docker\/|version))/,
+    may: /^(proto|deploy)\//,
     packages: /^node:/,
   },
   {
-    name: "deploy/cli/container/copy",
-    files: /^deploy\/cli\/container\/copy\//,
-    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|client)\/)/,
-    packages: /^(commander|node:)/,
-  },
-  {
-    name: "deploy/lab, deploy/cli/doctor and the demo image",
-    files: /^deploy\/(lab|cli\/(lab|doctor)|packaging\/demo-image)\//,
-    may: /^(proto\/|native\/index\.ts$|deploy\/(cli|client|version|config-file|packaging\/sbom))/,
+    name: "deploy/lab, the demo image and the commands that use native code",
+    files: /^deploy\/(lab|cli\/(lab|doctor|container\/copy)|packaging\/demo-image)\//,
+    may: /^(proto\/|deploy\/|native\/index\.ts$)/,
     packages: /^(node:|commander)/,
   },
   {
@@ -305,19 +308,13 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/dashboard/server",
     files: /^deploy\/dashboard\//,
-    may: /^(proto\/|deploy\/(cli|client|docker|version|dashboard\/api)\b)/,
-    packages: /^(ws$|commander|node:)/,
-  },
-  {
-    name: "deploy/cli/dashboard",
-    files: /^deploy\/cli\/dashboard\//,
-    may: /^(proto\/|deploy\/(cli|client|lab|dashboard\/server)\/)/,
-    packages: /^(commander|node:)/,
+    may: /^(proto\/|deploy\/(?!dashboard\/web\/))/,
+    packages: /^(ws$|node:)/,
   },
   {
     name: "deploy/cli",
     files: /^deploy\/cli\//,
-    may: /^(proto\/|deploy\/(cli|client|lab|packaging\/demo-image|version|docker)\b)/,
+    may: /^(proto|deploy)\//,
     packages: /^(commander|node:)/,
   },
   {

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { layerOf } from "./layers.ts";
+import { DEPLOY_ORDER, layerOf } from "./layers.ts";
 import { type SourceFile, codeOnly, projectFiles, readSources } from "./support/source-tree.ts";
 
 /**
@@ -47,6 +47,21 @@ test("files import only what their layer allows", () => {
         ? []
         : [`${layer.name} may not import ${specifier}: each package is confined to the layers that need it`];
     });
+  });
+  assert.deepEqual(found, []);
+});
+
+test("imports within deploy/ point downward", () => {
+  const entryOf = (path: string): string => /^deploy\/([^/]+)/.exec(path)?.[1] ?? "";
+  const found = problems(({ imports, path }) => {
+    const own = entryOf(path);
+    if (own === "") return [];
+    const row = DEPLOY_ORDER.findIndex((entries) => entries.includes(own));
+    if (row < 0) return ["has no row in DEPLOY_ORDER"];
+    const allowed = ["", own, ...DEPLOY_ORDER.slice(0, row).flat()];
+    return imports
+      .filter((specifier) => !allowed.includes(entryOf(specifier)))
+      .map((specifier) => `may not import ${specifier}: move what both need to a lower directory`);
   });
   assert.deepEqual(found, []);
 });
