@@ -6,6 +6,7 @@ import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { ALTERNATIVES } from "./alternatives.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
+import { invalidFlagText } from "../client/errors.ts";
 
 /** Exit code for an invalid flag, as in Docker. Other usage errors exit with 1. */
 export const FLAG_EXIT = 125;
@@ -151,9 +152,7 @@ class FlagReader {
       // A hidden flag is an unsupported Docker flag, whose error already names it.
       const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
       if (!isWrongValue || option.hidden) throw error;
-      throw this.#usageError(
-        `invalid argument "${value}" for "${shownName(option)}" flag: ${reasonOf(error.message, value)}`,
-      );
+      throw this.#usageError(invalidFlagText(error.message, { flag: shownName(option), value }));
     }
   }
 
@@ -171,13 +170,6 @@ class FlagReader {
   #usageError(reason: string): UsageError {
     return new UsageError(this.#command, reason, FLAG_EXIT);
   }
-}
-
-/** Strips a prefix such as `invalid duration "5": ` from a parser's message. */
-function reasonOf(message: string, value: string): string {
-  const at = message.startsWith("invalid ") ? message.indexOf(`"${value}"`) : -1;
-  const end = at < 0 ? -1 : message.indexOf(": ", at + value.length + 2);
-  return end < 0 ? message : message.slice(end + 2);
 }
 
 function takesValue(option: Option): boolean {

@@ -4,11 +4,8 @@
 import type { Readable, Writable } from "node:stream";
 import { errorText } from "../../proto/base/errors.ts";
 import { sanitizeOutput, sanitizeText } from "../../proto/base/sanitize.ts";
-import type { PlanServiceResponse } from "../../proto/gen/control.ts";
-import type { PlannedStep } from "../../proto/gen/stacks.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import { isFromDaemon } from "../client/errors.ts";
-import type { Files } from "../docker/compose/read-context.ts";
 import type { OperationClient } from "../client/operation.ts";
 import type { Target } from "../client/contexts/selection.ts";
 
@@ -23,18 +20,6 @@ export interface Context extends OperationClient {
   readonly target?: Target;
   /** Sets the exit status without ending the command. */
   exit(code: number): void;
-  /** Set when the dashboard runs the command for a page, which has no claim to this host's files or process. */
-  readonly page?: PageContext;
-}
-
-export interface PageContext {
-  /** The only files that a stack can read. */
-  readonly files: Files;
-  /** Locates the user's registry credentials. Undefined if there are none on this host. */
-  readonly credentialEnv: Context["env"] | undefined;
-  /** These receive the result of `--plan` instead of stdout. */
-  showTasks(plan: PlanServiceResponse, nameOf: (nodeId: string) => string): void;
-  showSteps(steps: readonly PlannedStep[]): void;
 }
 
 /** Resolves when the stream can accept more data. */

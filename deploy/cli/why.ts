@@ -11,7 +11,7 @@ import { taskJson } from "../docker/json/objects.ts";
 import type { Json } from "../docker/json/value.ts";
 import { portConflictWarnings } from "../client/operations/service/port-conflicts.ts";
 import { type Context, print, warn } from "./context.ts";
-import { table } from "./format/table.ts";
+import { table } from "../client/describe/table.ts";
 
 export function addWhy(command: Command, context: Context): void {
   command

@@ -1,7 +1,7 @@
 // The text forms of service settings that flags and stack files share. Parsers throw InvalidArgument; `name` is the flag or key.
 
 import { invalid } from "../base/errors.ts";
-import type { IntegerRange } from "../base/integer.ts";
+import { type IntegerRange, UINT32_MAX, parseInteger } from "../base/integer.ts";
 import { parseDuration, printDuration } from "../base/units.ts";
 import { type DisconnectPolicy, DisconnectPolicy_Action, type Platform, RebalancePolicy } from "../gen/specs.ts";
 
@@ -66,4 +66,17 @@ export function parseRebalance(text: string, name: string): RebalancePolicy {
 export function printRebalance({ automatic, movesPerMinute }: RebalancePolicy): string {
   if (!automatic) return "off";
   return movesPerMinute === undefined ? "auto" : `auto=${movesPerMinute}`;
+}
+
+export function parseCanary(text: string): number {
+  return parseInteger(text, "--canary", { min: 1, max: 100_000 });
+}
+
+export function parseReplicas(text: string): number {
+  return parseInteger(text, "--replicas", { min: 0, max: UINT32_MAX });
+}
+
+/** Both -1 and 0 mean unlimited. */
+export function parsePidsLimit(text: string): number {
+  return Math.max(0, parseInteger(text, "--limit-pids", { min: -1, max: UINT32_MAX }));
 }

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 import { parseSort } from "../stats/sort.ts";
 import type { TopFlags } from "../stats/top.ts";
 

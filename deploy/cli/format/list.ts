@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Template, compileTemplate } from "../../../proto/base/template.ts";
 import { type Context, printable } from "../context.ts";
-import { table } from "./table.ts";
+import { table } from "../../client/describe/table.ts";
 
 /** A row as templates see it: `{{.Name}}`, `{{if .Self}}`. */
 export type Row = Readonly<Record<string, string | boolean>>;

@@ -8,7 +8,7 @@ import {
 } from "../../../proto/gen/control.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { latency, problemsOf, requirementsText, verdictText } from "../../client/describe/network-doctor.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 import { capitalize } from "../../../proto/base/capitalize.ts";
 
 export function doctorText(found: NetworkDoctorResponse, options: { readonly verbose: boolean }): string {

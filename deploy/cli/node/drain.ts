@@ -13,7 +13,8 @@ import { type Context, print } from "../context.ts";
 import { leaveInBackground, printing } from "../progress.ts";
 import { Screen } from "../screen.ts";
 import { printPlan } from "../service/plan.ts";
-import { movePlanText, moveScreen } from "../volume/move.ts";
+import { moveScreen } from "../volume/move.ts";
+import { movePlanText } from "../../client/operations/volume/move-text.ts";
 
 type Options = Omit<DrainRequest, "refs"> & { readonly plan?: boolean };
 

@@ -3,7 +3,7 @@
 
 import { type TaskPlan, TASK_ACTIONS, nodeText, taskSummary } from "../../client/operations/service/plan.ts";
 import { type Context, print, warn } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 
 export const PLAN_HELP = "Show the changes and task placement without applying them";
 

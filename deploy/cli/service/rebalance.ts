@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { rebalanceServices } from "../../client/operations/service/control.ts";
 import { type Context, print, warn } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 import { parseIntegerFlag } from "../options.ts";
 
 export function addRebalance(command: Command, context: Context): void {

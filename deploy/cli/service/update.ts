@@ -8,7 +8,7 @@ import { parseDuration } from "../../../proto/base/units.ts";
 import { type UpdateRequest, planUpdateService, updateService } from "../../client/operations/service/update.ts";
 import { rollbackService } from "../../client/operations/service/rollback.ts";
 import { type Context, print, warn } from "../context.ts";
-import { parseIntegerFlag } from "../options.ts";
+import { parseCanary } from "../../../proto/fields/text-forms.ts";
 import type { FlagValues } from "./flags/types.ts";
 import { withSupportedLogs } from "./flags/container.ts";
 import { withNetworkIds } from "./flags/network.ts";
@@ -73,10 +73,6 @@ function requestedCanary(given: FlagValues): Pick<UpdateRequest, "canary" | "tra
     durationMs: typeof canaryDuration === "string" ? parseDuration(canaryDuration) : undefined,
   };
   return { ...tasks, trafficCanary };
-}
-
-export function parseCanary(text: string): number {
-  return parseIntegerFlag(text, { flag: "--canary", min: 1, max: 100_000 });
 }
 
 /** The percent sign is required, because "0.5" could mean half or half a percent. */

@@ -10,7 +10,7 @@ import { requireFeature } from "../../client/compatibility.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { failureOf, untilTunnelKeysRotated } from "../../client/operations/swarm/tunnel.ts";
 import { type Context, print, warn } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 import { leaveInBackground } from "../progress.ts";
 
 export function addTunnelKey(command: Command, context: Context): void {

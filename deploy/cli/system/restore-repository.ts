@@ -6,7 +6,7 @@ import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { RepositoryRequest, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 import { type LocationOptions, readRepository } from "../volume/backups/location.ts";
 import { uploads } from "./backup-file.ts";
 import { readPassphrase } from "./backup-secrets.ts";

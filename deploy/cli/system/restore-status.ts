@@ -3,7 +3,7 @@
 import type { RestoreStatus } from "../../../proto/gen/restore.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
 import { type Context, print, warn } from "../context.ts";
-import { table } from "../format/table.ts";
+import { table } from "../../client/describe/table.ts";
 
 export function printDifferences(context: Context, status: RestoreStatus): void {
   const { applying, differences, unknownNodes, unlistedDifferences } = status;

@@ -2,20 +2,13 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { printDecimalBytes } from "../../../proto/base/units.ts";
-import type { VolumeMove, VolumeMovePlan } from "../../../proto/gen/volume-moves.ts";
-import { isInPlace, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
+import { isInPlace, volumesText } from "../../../proto/model/volume/move.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
-import { moveLine } from "../../client/operations/volume/move-text.ts";
+import { movePlanText, moveReporter } from "../../client/operations/volume/move-text.ts";
 import { type MoveRequest, type MovesProgress, moveVolume } from "../../client/operations/volume/move.ts";
 import { type Context, print } from "../context.ts";
-import { table } from "../format/table.ts";
 import { leaveInBackground } from "../progress.ts";
 import { Screen } from "../screen.ts";
-
-/** Output other than a terminal gets the byte count at most this often. */
-const PLAIN_INTERVAL_MS = 5_000;
-const LINES_MAX = 20;
 
 type MoveOptions = Omit<MoveRequest, "node" | "volume"> & { readonly cancel?: boolean };
 
@@ -65,34 +58,8 @@ async function run(context: Context, request: MoveRequest): Promise<void> {
 
 export function moveScreen(context: Context): (progress: MovesProgress) => void {
   const screen = new Screen(context);
-  const rank = (move: VolumeMove): number => (isMoveActive(move) ? Number(move.startedAtMs === 0) : 2);
-  let shown = { state: "", atMs: -Infinity };
-  return ({ moves: all }) => {
-    const nowMs = context.now();
-    const moves = all.length > LINES_MAX ? all.toSorted((a, b) => rank(a) - rank(b)).slice(0, LINES_MAX) : all;
-    const state = moves.map((move) => moveLine(move, [])).join();
-    if (context.stdout.isTTY !== true && state === shown.state && nowMs - shown.atMs < PLAIN_INTERVAL_MS) return;
-    shown = { state, atMs: nowMs };
-    screen.show(moves.map((move) => moveLine(move, move.jobs)));
-  };
-}
-
-export function movePlanText({ volumes }: VolumeMovePlan): string {
-  const rows = volumes.map(({ error, name, services, sizeBytes, sourceHostname, targetHostname }) => [
-    name,
-    sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
-    targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`,
-    services.join(","),
-    ...(error === "" ? [] : [error]),
-  ]);
-  const header = [
-    "VOLUME",
-    "SIZE",
-    "NODE",
-    "SERVICES",
-    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
-  ];
-  return table([header, ...rows]);
+  const report = moveReporter((lines) => screen.show(lines), context.stdout.isTTY);
+  return ({ moves }) => report(moves, context.now());
 }
 
 async function cancel(context: Context, name: string, { from = "" }: MoveOptions): Promise<void> {

@@ -8,16 +8,22 @@ export const STACK_FILE_BYTES_MAX: number = 512 * 1024;
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
 export type Variable = readonly [name: string, value: string];
 
-/** Values are text as typed. The CLI's parsers check them. */
-export type ServiceChange =
+/** Values are text as typed. */
+export type ServiceEdit =
   | { readonly kind: "scale"; readonly replicas: string }
   /** An empty `canary` updates all tasks. */
   | { readonly kind: "image"; readonly image: string; readonly canary: string }
   | { readonly kind: "env"; readonly set: readonly Variable[]; readonly remove: readonly string[] }
   | { readonly kind: "limits"; readonly limits: Readonly<Partial<Record<Limit, string>>> }
+  | { readonly kind: "restart" | "run" };
+
+export type ServiceChange =
+  | ServiceEdit
   /** Revision 0 is the previous specification. */
   | { readonly kind: "rollback"; readonly revision: number }
-  | { readonly kind: "restart" | "run" | "promote" | "pause" | "resume" };
+  | { readonly kind: "promote" }
+  | { readonly kind: "pause" }
+  | { readonly kind: "resume" };
 
 export type ServiceAction = ServiceChange & { readonly service: string };
 

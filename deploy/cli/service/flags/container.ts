@@ -3,7 +3,7 @@
 
 import { type Command, Option } from "commander";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { UINT32_MAX, parseInteger } from "../../../../proto/base/integer.ts";
+import { parseInteger } from "../../../../proto/base/integer.ts";
 import { parseBytes } from "../../../../proto/base/units.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
@@ -14,6 +14,7 @@ import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { addUnsupportedFlags } from "../../options.ts";
 import type { Flag, FlagValues } from "./types.ts";
+import { parsePidsLimit } from "../../../../proto/fields/text-forms.ts";
 
 export const HEALTH_CMD: Flag = {
   flag: "--health-cmd <string>",
@@ -48,10 +49,7 @@ export const MEMORY_SWAPPINESS: Flag = {
 export const LIMIT_PIDS: Flag = {
   flag: "--limit-pids <int>",
   help: "Limit maximum number of processes (default 0 = unlimited)",
-  set: (spec, value) => {
-    const pids = parseInteger(value, "--limit-pids", { min: -1, max: UINT32_MAX });
-    return LIMITS.set(spec, { pids: Math.max(0, pids) });
-  },
+  set: (spec, value) => LIMITS.set(spec, { pids: parsePidsLimit(value) }),
 };
 
 /** Completes what the log flags have set. --log-opt adds to the stored options, of which --log-driver keeps the limits. */

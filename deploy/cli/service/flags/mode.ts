@@ -1,7 +1,7 @@
 // The flags --mode and --replicas. The mode is chosen at create and cannot be changed.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import { UINT32_MAX, parseInteger } from "../../../../proto/base/integer.ts";
+import { parseReplicas } from "../../../../proto/fields/text-forms.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { SERVICE_MODES, withReplicas } from "../../../../proto/model/service/mode.ts";
 import type { Flag } from "./types.ts";
@@ -31,8 +31,5 @@ export function parseServiceMode(name: string): Mode {
 export const REPLICAS: Flag = {
   flag: "--replicas <uint>",
   help: "Number of tasks",
-  set: (spec, value) => {
-    const replicas = parseInteger(value, "--replicas", { min: 0, max: UINT32_MAX });
-    return { ...spec, mode: withReplicas(spec.mode, replicas) };
-  },
+  set: (spec, value) => ({ ...spec, mode: withReplicas(spec.mode, parseReplicas(value)) }),
 };

@@ -9,7 +9,7 @@ import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { untilRecovered } from "../../../client/operations/system.ts";
 import { type Context, print, warn } from "../../context.ts";
-import { table } from "../../format/table.ts";
+import { table } from "../../../client/describe/table.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
 import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
 

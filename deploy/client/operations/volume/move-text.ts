@@ -2,9 +2,14 @@
 
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
-import { type VolumeMove, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
+import { type VolumeMove, type VolumeMovePlan, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
 import { hasFailed } from "../../../../proto/model/volume/jobs.ts";
-import { isInPlace, volumesText } from "../../../../proto/model/volume/move.ts";
+import { isInPlace, isMoveActive, volumesText } from "../../../../proto/model/volume/move.ts";
+import { table } from "../../describe/table.ts";
+
+/** Output that cannot be redrawn gets the byte count at most this often. */
+const PLAIN_INTERVAL_MS = 5_000;
+const LINES_MAX = 20;
 
 const PHASES: Readonly<Record<VolumeMove_Phase, string>> = {
   [VolumeMove_Phase.PREPARING]: "preparing",
@@ -41,4 +46,37 @@ function copyText(jobs: readonly VolumeJob[]): string {
   const [done, total] = [sum("doneBytes"), sum("totalBytes")];
   if (done + total === 0) return "";
   return `${printDecimalBytes(done, 3)}${total >= done && total > 0 ? ` of ${printDecimalBytes(total, 3)}` : ""}`;
+}
+
+export function movePlanText({ volumes }: VolumeMovePlan): string {
+  const rows = volumes.map(({ error, name, services, sizeBytes, sourceHostname, targetHostname }) => [
+    name,
+    sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
+    targetHostname === "" ? sourceHostname : `${sourceHostname} -> ${targetHostname}`,
+    services.join(","),
+    ...(error === "" ? [] : [error]),
+  ]);
+  const header = [
+    "VOLUME",
+    "SIZE",
+    "NODE",
+    "SERVICES",
+    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
+  ];
+  return table([header, ...rows]);
+}
+
+export function moveReporter(
+  show: (lines: readonly string[]) => void,
+  redraws = false,
+): (moves: readonly (VolumeMove & { readonly jobs: readonly VolumeJob[] })[], nowMs: number) => void {
+  const rank = (move: VolumeMove): number => (isMoveActive(move) ? Number(move.startedAtMs === 0) : 2);
+  let shown = { state: "", atMs: -Infinity };
+  return (all, nowMs) => {
+    const moves = all.length > LINES_MAX ? all.toSorted((a, b) => rank(a) - rank(b)).slice(0, LINES_MAX) : all;
+    const state = moves.map((move) => moveLine(move, [])).join();
+    if (!redraws && state === shown.state && nowMs - shown.atMs < PLAIN_INTERVAL_MS) return;
+    shown = { state, atMs: nowMs };
+    show(moves.map((move) => moveLine(move, move.jobs)));
+  };
 }

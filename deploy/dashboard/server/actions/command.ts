@@ -1,9 +1,8 @@
-// Maps an action to the CLI command that performs it, and formats that for a POSIX shell. A user's text only ever
+// Maps an action to the equivalent CLI command, and formats that for a POSIX shell. A user's text only ever
 // follows "--flag=" or is an argument that cannot be read as a flag.
 
 import { never } from "../../../../proto/base/assert.ts";
-import { invalid } from "../../../../proto/base/errors.ts";
-import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";
+import { variablesIn } from "./parse.ts";
 import type { Action, ServiceChange, Variable } from "../../api/actions.ts";
 
 export interface CliCommand {
@@ -56,14 +55,6 @@ function serviceWords(change: ServiceChange): readonly string[] {
     default:
       return never(change);
   }
-}
-
-function variablesIn(text: string): readonly Variable[] {
-  return text.split(/\r?\n/).flatMap((line, index) => {
-    if (/^\s*(#|$)/.test(line)) return [];
-    if (!/^[a-z_]\w*=/i.test(line)) throw invalid(`invalid variable on line ${index + 1}: it must be NAME=VALUE`);
-    return [splitVariable(line)];
-  });
 }
 
 export function argumentsOf({ target, words }: CliCommand): readonly string[] {

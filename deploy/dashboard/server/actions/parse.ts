@@ -1,16 +1,17 @@
-// Checks the shape and size of an action that a page sent. The CLI checks what its values mean.
+// Checks the shape and size of an action that a page sent.
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import { printBytes } from "../../../../proto/base/units.ts";
 import { HIDDEN } from "../../../../proto/model/users/hidden.ts";
-import { type Action, type Limit, STACK_FILE_BYTES_MAX, type ServiceChange, type Variable } from "../../api/actions.ts";
+import { type Action, STACK_FILE_BYTES_MAX, type ServiceChange, type Variable } from "../../api/actions.ts";
+import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";
+import { LIMIT_SETTERS } from "./update.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const NAME_BYTES_MAX = 1_024;
 const VALUE_BYTES_MAX = 128 * 1_024;
 const VARIABLES_MAX = 1_000;
-const LIMITS: readonly Limit[] = ["limit-cpu", "limit-memory", "limit-pids", "reserve-cpu", "reserve-memory"];
 
 /** Throws InvalidArgument. */
 export function parseAction(json: string): Action {
@@ -38,7 +39,7 @@ function changeOf(fields: Fields): ServiceChange {
       return { kind, set: list(fields["set"]).map(variableOf), remove: list(fields["remove"]).map(nameOf) };
     case "limits": {
       const given = fieldsOf(fields["limits"]);
-      const names = LIMITS.filter((name) => given[name] !== undefined);
+      const names = Object.keys(LIMIT_SETTERS).filter((name) => given[name] !== undefined);
       return { kind, limits: Object.fromEntries(names.map((name) => [name, text(given[name], name)])) };
     }
     case "rollback":
@@ -58,6 +59,7 @@ function changeOf(fields: Fields): ServiceChange {
 function variableOf(pair: unknown): Variable {
   const [first, second] = list(pair);
   const name = nameOf(first);
+  if (name === "") throw invalid("a variable has no name: enter one, or remove the variable");
   const value = text(second, `value of ${name}`, VALUE_BYTES_MAX);
   if (value.includes(HIDDEN)) throw invalid(`invalid value of ${name}: ${HIDDEN} is a placeholder; enter the value`);
   return [name, value];
@@ -98,4 +100,12 @@ function parseJson(json: string): unknown {
 
 function malformed(): Error {
   return invalid("invalid action: reload the page");
+}
+
+export function variablesIn(text: string): readonly Variable[] {
+  return text.split(/\r?\n/).flatMap((line, index) => {
+    if (/^\s*(#|$)/.test(line)) return [];
+    if (!/^[a-z_]\w*=/i.test(line)) throw invalid(`invalid variable on line ${index + 1}: it must be NAME=VALUE`);
+    return [splitVariable(line)];
+  });
 }

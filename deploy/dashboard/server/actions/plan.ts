@@ -1,15 +1,13 @@
-// Plans an action with the CLI's `--plan`, or describes it if its command has none.
+// Plans an action for the page, or describes it if its operation has no plan.
 
-import { never } from "../../../../proto/base/assert.ts";
+import { type Caller, type Planned, operationClient, operationOf } from "./operations.ts";
+import { sanitizeText } from "../../../../proto/base/sanitize.ts";
+import { parseCanary } from "../../../../proto/fields/text-forms.ts";
+import { movePlanText } from "../../../client/operations/volume/move-text.ts";
 import { PlannedTask_Action } from "../../../../proto/gen/control.ts";
-import type { Context } from "../../../cli/context.ts";
 import { planLines, planSummary } from "../../../client/operations/stack/report.ts";
 import { nodeText, taskSummary } from "../../../client/operations/service/plan.ts";
-import { parseCanary } from "../../../cli/service/update.ts";
-import { planRollbackService } from "../../../client/operations/service/rollback.ts";
 import type { Action, Plan, PlannedTaskRow } from "../../api/actions.ts";
-import { type Caller, contextFor, runCli } from "./cli.ts";
-import { type CliCommand, commandOf } from "./command.ts";
 import { releasedChanges } from "./held.ts";
 import { type Target, digestOf } from "./target.ts";
 
@@ -37,26 +35,17 @@ const NOTES: Readonly<Partial<Record<Action["kind"], string>>> = {
 };
 
 export async function planAction(caller: Caller, { action, state }: Target): Promise<Plan> {
-  const command = commandOf(action);
+  const client = operationClient(caller);
   const warnings: string[] = [];
-  let found: Pick<Plan, "changes" | "tasks" | "summary"> = { changes: [], tasks: [], summary: "" };
-  const context = contextFor(caller, command, {
-    onOutput: (text) => warnings.push(text),
-    showSteps: (steps) => (found = { changes: planLines(steps), tasks: [], summary: planSummary(steps) }),
-    showTasks: ({ differences, tasks }, nameOf) => {
-      const rows = tasks.map((task) => {
-        const { action: change, error, name } = task;
-        return { change: CHANGES[change], name, node: nodeText(task, nameOf), error };
-      });
-      const isUnchanged = differences.length === 0 && "service" in action;
-      const summary = `${isUnchanged ? "No settings change. " : ""}${taskSummary(tasks)}`;
-      // A job's plan has no tasks of its next run.
-      found = action.kind === "run" ? found : { changes: differences, tasks: rows, summary };
-    },
-  });
-  await showPlanOf(context, action, command);
+  const print = (text: string): void => void warnings.push(sanitizeText(text).trimEnd());
+  const planned = await operationOf(action, caller.env, { print }).plan?.(client);
+  if (planned !== undefined && "tasks" in planned) {
+    if (planned.moves !== undefined && planned.moves.volumes.length > 0) print(movePlanText(planned.moves));
+    for (const warning of planned.warnings) print(warning);
+  }
+  const found = describe(action, planned);
   const { summary, tasks } = found;
-  const released = await releasedChanges(context, action, found.changes.length > 0);
+  const released = await releasedChanges(client, action, found.changes.length > 0);
   const isSteering = action.kind === "promote" || action.kind === "resume";
   const changes = isSteering ? released : found.changes;
   if (!isSteering && released.length > 0) warnings.unshift([RELEASED, ...released].join("\n"));
@@ -78,32 +67,17 @@ export function shortened(line: string): string {
   return line.length > LINE_MAX ? `${line.slice(0, LINE_MAX)}…` : line;
 }
 
-async function showPlanOf(context: Context, action: Action, command: CliCommand): Promise<void> {
-  switch (action.kind) {
-    case "promote":
-    case "pause":
-    case "resume":
-    case "activate":
-      return undefined;
-    case "rollback":
-      return showRollbackPlan(context, action.service, action.revision);
-    case "scale":
-    case "image":
-    case "env":
-    case "limits":
-    case "restart":
-    case "run":
-    case "drain":
-    case "deploy":
-      return runCli(context, { ...command, words: [...command.words.filter((word) => word !== "--wait"), "--plan"] });
-    default:
-      return never(action);
-  }
-}
-
-async function showRollbackPlan(context: Context, ref: string, revision: number): Promise<void> {
-  const plan = await planRollbackService(context, { ref, revision });
-  context.page?.showTasks(plan, (id) => plan.nodeNames.get(id) ?? id);
+function describe(action: Action, planned: Planned | undefined): Pick<Plan, "changes" | "tasks" | "summary"> {
+  // A job's plan has no tasks of its next run.
+  if (planned === undefined || action.kind === "run") return { changes: [], tasks: [], summary: "" };
+  if ("steps" in planned) return { changes: planLines(planned.steps), tasks: [], summary: planSummary(planned.steps) };
+  const { differences, nodeNames, tasks } = planned;
+  const rows = tasks.map((task) => {
+    const node = nodeText(task, (id) => nodeNames.get(id) ?? id);
+    return { change: CHANGES[task.action], name: task.name, node, error: task.error };
+  });
+  const unchanged = differences.length === 0 && "service" in action ? "No settings change. " : "";
+  return { changes: differences, tasks: rows, summary: unchanged + taskSummary(tasks) };
 }
 
 function noteOf(action: Action): string {

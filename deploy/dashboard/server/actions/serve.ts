@@ -5,7 +5,7 @@ import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { ActionItem, ActionStreams } from "../../api/actions.ts";
-import type { Caller } from "./cli.ts";
+import type { Caller } from "./operations.ts";
 import { commandOf, shellLine } from "./command.ts";
 import { parseAction } from "./parse.ts";
 import { planAction } from "./plan.ts";

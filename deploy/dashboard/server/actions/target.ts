@@ -1,4 +1,4 @@
-// Reads the object of an action, and watches the calls of its command: they must apply to the specification that was
+// Reads the object of an action, and watches the calls of its operation: they must apply to the specification that was
 // planned, and they show whether the change was stored.
 
 import { createHash } from "node:crypto";
@@ -10,7 +10,7 @@ import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import type { Action } from "../../api/actions.ts";
-import type { Caller } from "./cli.ts";
+import type { Caller } from "./operations.ts";
 
 export interface Target {
   /** The action, with the object's name in place of its ID if the name is unambiguous. */
@@ -43,7 +43,7 @@ export async function readTarget({ client, signal }: Caller, action: Action): Pr
 }
 
 /**
- * An update names the version that its command last read, so rejecting a read of another specification also rejects
+ * An update names the version that its operation last read, so rejecting a read of another specification also rejects
  * a change that races with the write.
  */
 export function watchedClient(client: DaemonClient, state: string, onStage: (stage: Stage) => void): DaemonClient {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatList } from "../../../../../deploy/cli/format/list.ts";
 import { pretty } from "../../../../../deploy/client/describe/pretty.ts";
-import { table } from "../../../../../deploy/cli/format/table.ts";
+import { table } from "../../../../../deploy/client/describe/table.ts";
 import { compileTemplate } from "../../../../../proto/base/template.ts";
 
 const value = {

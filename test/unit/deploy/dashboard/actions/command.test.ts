@@ -62,6 +62,7 @@ test("invalid actions are rejected with the reason", () => {
     [{ kind: "scale", service, replicas: ["1"] }, /invalid action/],
     [{ kind: "rollback", service, revision: -1 }, /invalid action/],
     [env(["HOME"]), /invalid action/],
+    [env(["", "c"]), /has no name/],
     [env(["A=B", "c"]), /cannot contain =/],
     [env(["KEY", "<hidden>"]), /KEY: <hidden> is a placeholder/],
     [env(["KEY", "a\0"]), /zero byte/],

@@ -1,26 +1,23 @@
-// A command that runs for a page gets nothing from this host: no files, variables or credentials.
+// An action gets nothing from this host: no files, variables or credentials.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
-import type { DaemonClient } from "../../../../../deploy/client/client.ts";
-import type { Context } from "../../../../../deploy/cli/context.ts";
-import { storedCredentials } from "../../../../../deploy/cli/registry/stored-credentials.ts";
-import { readStack } from "../../../../../deploy/cli/stack/files.ts";
-import { contextFor } from "../../../../../deploy/dashboard/server/actions/cli.ts";
-import { commandOf } from "../../../../../deploy/dashboard/server/actions/command.ts";
+import { RecordingDaemon } from "./recording-daemon.ts";
+import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
 
 const WEB = "services:\n  web:\n    image: web\n";
 
-function pageContext(pasted: { file?: string; variables?: string }, env?: Context["env"]): Context {
-  const command = commandOf({ kind: "deploy", stack: "shop", file: "", variables: "", prune: false, ...pasted });
-  const caller = { client: {} as DaemonClient, env, signal: new AbortController().signal };
-  return contextFor(caller, command, { onOutput: () => undefined });
-}
+const DEPLOY = { kind: "deploy", stack: "shop", file: "", variables: "", prune: false } as const;
 
-function read(file: string, variables = ""): ReturnType<typeof readStack> {
-  return readStack(pageContext({ file, variables }, { OWN: "1" }), "shop", { composeFile: ["-"], allow: ["seccomp"] });
+/** Plans a deploy, and returns the parts of the stack that reach the daemon, by kind. */
+async function read(file: string, variables = ""): Promise<Record<string, any>> {
+  const daemon = new RecordingDaemon();
+  const env = { OWN: "1", DOCKER_CONFIG: `${import.meta.dirname}/none` };
+  const last = (await daemon.serve({ ...DEPLOY, file, variables }, { env })).at(-1);
+  if (last?.type === "result" && "error" in last.result) throw Object.assign(new Error(), last.result.error);
+  return Object.fromEntries(daemon.calls.flatMap(([, { part }]) => (part ? [[part.$case, part.value]] : [])));
 }
 
 function directoryWith(t: TestContext, files: Readonly<Record<string, string>>): string {
@@ -61,11 +58,11 @@ test("a pasted stack has no directory and no shell", async () => {
 
 test("a pasted stack gets its own variables, inline content and absolute mounts", async () => {
   const service = `${WEB}    environment: [A, "B=\${PATH:-none}"]\n    volumes: ["/srv:/srv"]\n    configs: [conf]\n`;
-  const { spec } = await read(`${service}configs:\n  conf:\n    content: $A`, "A=x y");
-  const container = spec.services[0]?.spec?.task?.container;
+  const sent = await read(`${service}configs:\n  conf:\n    content: $A`, "A=x y");
+  const container = sent["service"].spec?.task?.container;
   assert.deepEqual(container?.env, ["A=x y", "B=none"]);
   assert.equal(container.mounts[0]?.source, "/srv");
-  assert.equal(Buffer.from(spec.configs[0]?.data ?? []).toString(), "x y");
+  assert.equal(Buffer.from(sent["config"].data).toString(), "x y");
 });
 
 test("aliases expand to fewer values than in the CLI", async () => {
@@ -80,10 +77,20 @@ test("aliases expand to fewer values than in the CLI", async () => {
 test("registry credentials come only from the user's own environment, and never from pasted variables", async (t) => {
   const config = JSON.stringify({ auths: { "registry.test": { auth: btoa("me:password") } } });
   const dir = directoryWith(t, { "config.json": config });
-  const own = await storedCredentials(pageContext({}, { DOCKER_CONFIG: dir }), "registry.test");
-  assert.equal(own?.username, "me");
-  const variables = `DOCKER_CONFIG=${dir}`;
-  assert.equal(await storedCredentials(pageContext({ variables }), "registry.test"), undefined);
-  const elsewhere = { DOCKER_CONFIG: `${dir}/none` };
-  assert.equal(await storedCredentials(pageContext({ variables }, elsewhere), "registry.test"), undefined);
+  const userOf = async (action: Action, env?: Record<string, string>): Promise<string | undefined> => {
+    const daemon = new RecordingDaemon();
+    await daemon.serve(action, { env });
+    const [, lookup] = daemon.calls.find(([method]) => method === "resolveImage") ?? assert.fail("no lookup");
+    return lookup.login?.username;
+  };
+  t.mock.property(process, "env", { ...process.env, DOCKER_CONFIG: dir });
+  const image = "registry.test/web";
+  for (const action of [
+    { ...DEPLOY, file: `services: { web: { image: ${image} } }`, variables: `DOCKER_CONFIG=${dir}` },
+    { kind: "image", service: "web", image, canary: "" },
+  ] as const) {
+    assert.equal(await userOf(action, { DOCKER_CONFIG: dir }), "me");
+    assert.equal(await userOf(action), undefined);
+    assert.equal(await userOf(action, { DOCKER_CONFIG: `${dir}/none` }), undefined);
+  }
 });

@@ -1,0 +1,72 @@
+// The command that the page shows for an action sends the same requests as the action, and rejects the same values.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
+import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
+import { RecordingDaemon } from "./recording-daemon.ts";
+
+const service = "web";
+const file = "services:\n  api:\n    image: api:$TAG\n";
+const ACTIONS: readonly Action[] = [
+  { kind: "scale", service, replicas: "0" },
+  { kind: "image", service, image: "web:1", canary: "" },
+  { kind: "image", service, image: "web:2", canary: "1" },
+  { kind: "env", service, set: Object.entries({ A: "it's\n=", B: "", NEW: "$A" }), remove: ["B", "C", "NONE"] },
+  { kind: "limits", service, limits: { "limit-cpu": "", "limit-memory": "1g", "limit-pids": "-1" } },
+  { kind: "limits", service, limits: { "limit-memory": "", "reserve-cpu": "0.5", "reserve-memory": "8m" } },
+  ...(["restart", "run", "promote", "pause", "resume"] as const).map((kind) => ({ kind, service })),
+  { kind: "rollback", service, revision: 0 },
+  { kind: "rollback", service, revision: 4 },
+  { kind: "drain", node: "w1" },
+  { kind: "activate", node: "w1" },
+  { kind: "deploy", stack: "shop", file, variables: "TAG=1", prune: false },
+  { kind: "deploy", stack: "shop", file, variables: "TAG=2", prune: true },
+];
+
+/** A shell splits the command, as it does for a user who pastes it. */
+function runShown(item: ActionItem | undefined, { control, local }: RecordingDaemon): Promise<CommandOutcome> {
+  assert.equal(item?.type, "command");
+  const script = `tsswarm() { printf '%s\\0' "$TAG" "$@"; }; ${item.command.replace(/ < stack\.yml$/, "")}`;
+  const [TAG = "", ...words] = execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
+  return runCommand(words, { control, local, input: file, env: { TAG, DOCKER_CONFIG: `${import.meta.dirname}/none` } });
+}
+
+function withoutRequestIds(calls: unknown): unknown {
+  return JSON.parse(JSON.stringify(calls, (key, value: unknown) => (key === "requestId" ? value !== "" : value)));
+}
+
+test("an action sends the requests of its command", async () => {
+  const compare = async (action: Action): Promise<void> => {
+    const [page, cli] = [new RecordingDaemon(), new RecordingDaemon()];
+    const [shown, planned] = await page.serve(action);
+    assert.equal(planned?.type, "plan", JSON.stringify(planned));
+    const planCalls = page.calls.splice(0).length;
+    await page.serve(action, { token: planned.plan.token });
+    const { err } = await runShown(shown, cli);
+    assert.match(cli.calls.map(([method]) => method).join(), /updateService|steerUpdate|updateNode|deployStack/, err);
+    // A run starts by planning again.
+    assert.deepEqual(withoutRequestIds(page.calls.slice(planCalls)), withoutRequestIds(cli.calls));
+  };
+  await Promise.all(ACTIONS.map(compare));
+});
+
+test("an invalid value gets the error of its command", async () => {
+  const limits = ["limit-cpu", "limit-memory", "limit-pids", "reserve-cpu", "reserve-memory"];
+  const actions: readonly Action[] = [
+    { kind: "scale", service, replicas: "" },
+    { kind: "scale", service, replicas: "-1" },
+    { kind: "image", service, image: "", canary: "" },
+    { kind: "image", service, image: "web:2", canary: "0" },
+    ...limits.map((name): Action => ({ kind: "limits", service, limits: { [name]: "lots" } })),
+  ];
+  for (const action of actions) {
+    const [shown, last] = await new RecordingDaemon().serve(action);
+    const [message] = (await runShown(shown, new RecordingDaemon())).err.split("\n");
+    assert.deepEqual(last, {
+      type: "result",
+      result: { kind: "rejected", error: { code: "InvalidArgument", message } },
+    });
+  }
+});
