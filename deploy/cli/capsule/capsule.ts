@@ -10,6 +10,7 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { capsuleJson, prettyCapsule } from "./format.ts";
 import { endText } from "../../client/describe/service/summary.ts";
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 interface ListFlags {
   readonly filter?: readonly string[];
@@ -26,7 +27,6 @@ const COLUMNS: Columns = [
   ["ENDED", "Ended"],
   ["END", "End"],
 ];
-const SHORT_ID = 12;
 
 export function addCapsule(command: Command, context: Context): void {
   command

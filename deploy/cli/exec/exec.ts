@@ -9,9 +9,7 @@ import { checkTerminal } from "../terminal.ts";
 import { execInContainer } from "./in-container.ts";
 import { execInTask } from "./in-task.ts";
 import type { ExecFlags } from "./request.ts";
-
-/** The length of an ID in `ps`. A shorter prefix may also match a task. */
-const SHORT_ID = 12;
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 export function addExec(command: Command, context: Context): void {
   addDetachKeys(command)

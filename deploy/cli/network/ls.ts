@@ -6,6 +6,7 @@ import type { Context } from "../context.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 const COLUMNS: Columns = [
   ["NETWORK ID", "ID"],
@@ -13,9 +14,6 @@ const COLUMNS: Columns = [
   ["DRIVER", "Driver"],
   ["SCOPE", "Scope"],
 ];
-
-/** Tables truncate IDs to this length, as in Docker. */
-const SHORT_ID = 12;
 
 export async function listNetworks(
   context: Context,

@@ -11,7 +11,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/json/swarm/joined-lines.ts";
-import { SHORT_ID } from "./ls.ts";
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 export interface LogsFlags {
   readonly follow?: boolean;

@@ -10,6 +10,7 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 const COLUMNS: Columns = [
   ["ID", "ID"],
@@ -19,9 +20,6 @@ const COLUMNS: Columns = [
   ["IMAGE", "Image"],
   ["PORTS", "Ports"],
 ];
-
-/** Tables truncate IDs to this length, as in Docker. */
-export const SHORT_ID = 12;
 
 export async function listServices(
   context: Context,

@@ -24,7 +24,7 @@ import { portText } from "../../client/describe/service/summary.ts";
 import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
-import { SHORT_ID } from "./ls.ts";
+import { SHORT_ID } from "../../client/describe/table.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];

@@ -2,6 +2,9 @@
 
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 
+/** Tables truncate IDs to this length, as in Docker. */
+export const SHORT_ID = 12;
+
 const COLUMN_MIN = 10;
 const PADDING = 3;
 

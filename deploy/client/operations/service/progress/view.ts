@@ -5,7 +5,7 @@ import { isGlobal } from "../../../../../proto/model/service/mode.ts";
 import { isPullProgressing } from "../../../../../proto/model/task/pulling.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../../../proto/model/task/state.ts";
-import { SHORT_ID } from "../../../../cli/service/ls.ts";
+import { SHORT_ID } from "../../../describe/table.ts";
 
 export interface SlotProgress {
   /** "1/3", or the node ID for a global service. */

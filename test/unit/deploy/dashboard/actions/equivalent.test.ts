@@ -49,7 +49,8 @@ test("an action sends the requests of its command", async () => {
     // A run starts by planning again.
     assert.deepEqual(withoutRequestIds(page.calls.slice(planCalls)), withoutRequestIds(cli.calls));
   };
-  await Promise.all(ACTIONS.map(compare));
+  // The dashboard limits the number of concurrent plans.
+  for (let at = 0; at < ACTIONS.length; at += 10) await Promise.all(ACTIONS.slice(at, at + 10).map(compare));
 });
 
 test("an invalid value gets the error of its command", async () => {

@@ -6,18 +6,22 @@ import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import { RecordingDaemon } from "./recording-daemon.ts";
 import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
+import type { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { loadStack } from "../../../../../deploy/client/operations/stack/load.ts";
+import { receiveStack } from "../../../../../proto/rpc/stack-messages.ts";
 
 const WEB = "services:\n  web:\n    image: web\n";
 
 const DEPLOY = { kind: "deploy", stack: "shop", file: "", variables: "", prune: false } as const;
 
-/** Plans a deploy, and returns the parts of the stack that reach the daemon, by kind. */
-async function read(file: string, variables = ""): Promise<Record<string, any>> {
+/** Plans a deploy, and returns the stack that reaches the daemon. */
+async function read(file: string, variables = ""): Promise<StackSpec> {
   const daemon = new RecordingDaemon();
   const env = { OWN: "1", DOCKER_CONFIG: `${import.meta.dirname}/none` };
   const last = (await daemon.serve({ ...DEPLOY, file, variables }, { env })).at(-1);
   if (last?.type === "result" && "error" in last.result) throw Object.assign(new Error(), last.result.error);
-  return Object.fromEntries(daemon.calls.flatMap(([, { part }]) => (part ? [[part.$case, part.value]] : [])));
+  const requests = daemon.calls.flatMap(([method, request]) => (method === "deployStack" ? request : []));
+  return (await receiveStack(ReadableStream.from(requests))).stack;
 }
 
 function directoryWith(t: TestContext, files: Readonly<Record<string, string>>): string {
@@ -34,12 +38,17 @@ test("a pasted stack cannot read files that exist", async (t) => {
     [`${WEB}    env_file: [{ path: ${dir}/vars, required: false }]`, "stdin:4: env file"],
     [`${WEB}    label_file: ${dir}/vars`, "stdin:4: "],
     [`${WEB}    extends: { file: ${dir}/base.yml, service: web }`, "stdin:4: compose file"],
-    [`${WEB}    security_opt: ["seccomp=${dir}/profile.json"]`, "stdin:4: seccomp"],
     [`${WEB}    secrets: [key]\nsecrets:\n  key:\n    file: ${dir}/vars`, "stdin:7: secret key"],
     [`${WEB}    configs: [conf]\nconfigs:\n  conf:\n    file: ${dir}/vars`, "stdin:7: config conf"],
   ] as const;
   for (const [file, start] of cases)
     await assert.rejects(read(file), { message: new RegExp(`^${start}.*cannot read the local file .*with the CLI`) });
+  // A page cannot allow a seccomp profile, and could not read one if it did.
+  const text = `${WEB}    security_opt: ["seccomp=${dir}/profile.json"]`;
+  assert.equal((await read(text)).services[0]?.spec?.task?.container?.seccomp, "");
+  assert.throws(() => loadStack({ name: "shop", text, allow: ["seccomp"] }, () => undefined), {
+    message: /^stdin:4: seccomp.*cannot read the local file .*with the CLI/,
+  });
 });
 
 test("a pasted stack has no directory and no shell", async () => {
@@ -58,11 +67,11 @@ test("a pasted stack has no directory and no shell", async () => {
 
 test("a pasted stack gets its own variables, inline content and absolute mounts", async () => {
   const service = `${WEB}    environment: [A, "B=\${PATH:-none}"]\n    volumes: ["/srv:/srv"]\n    configs: [conf]\n`;
-  const sent = await read(`${service}configs:\n  conf:\n    content: $A`, "A=x y");
-  const container = sent["service"].spec?.task?.container;
+  const spec = await read(`${service}configs:\n  conf:\n    content: $A`, "A=x y");
+  const container = spec.services[0]?.spec?.task?.container;
   assert.deepEqual(container?.env, ["A=x y", "B=none"]);
   assert.equal(container.mounts[0]?.source, "/srv");
-  assert.equal(Buffer.from(sent["config"].data).toString(), "x y");
+  assert.equal(Buffer.from(spec.configs[0]?.data ?? []).toString(), "x y");
 });
 
 test("aliases expand to fewer values than in the CLI", async () => {
