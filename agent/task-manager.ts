@@ -10,15 +10,22 @@ import { SwarmError, errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
+import { because } from "../proto/base/reason.ts";
 import { retry } from "../proto/base/retry.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import type { ClosedPorts } from "../proto/gen/route-specs.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
-import { HOST_SHUTDOWN } from "../proto/model/task/host-shutdown.ts";
-import { isPulling } from "../proto/model/task/pulling.ts";
 import { TaskState, isTerminal, taskStateName, wantsToRun } from "../proto/model/task/state.ts";
+import {
+  type Progress,
+  isPulling,
+  HOST_SHUTDOWN,
+  hasTaskReason,
+  withTaskError,
+  withTaskMessage,
+} from "../proto/model/task/status.ts";
 import { closedPortsText } from "../proto/model/routes/closed-ports.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
 import { step } from "./exec/step.ts";
@@ -73,7 +80,7 @@ export class TaskManager {
   constructor(options: TaskManagerOptions) {
     this.#options = options;
     this.#task = options.task;
-    this.#isHostStopping = options.task.status.message === HOST_SHUTDOWN;
+    this.#isHostStopping = hasTaskReason(options.task.status, "host-shutdown");
     this.#backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random: options.random });
   }
 
@@ -171,7 +178,7 @@ export class TaskManager {
     const { desiredState, status } = this.#task;
     const stopsForHost = this.#isHostStopping && wantsToRun(desiredState) && !isTerminal(status.state);
     if (stopsForHost && status.state <= TaskState.ASSIGNED) return this.#pause(undefined, signal);
-    if (stopsForHost) this.#advance({ ...status, message: HOST_SHUTDOWN });
+    if (stopsForHost) this.#advance(withTaskMessage(status, HOST_SHUTDOWN));
     const abort = childSignal(signal);
     const wanted = this.#shouldRun;
     this.#step = abort;
@@ -181,7 +188,7 @@ export class TaskManager {
       controller: this.#controller,
       clock: this.#options.clock,
       mayRetry: this.#mayRetry(),
-      onMessage: (message) => this.#reportProgress(message),
+      onMessage: (progress) => this.#reportProgress(progress),
       onPorts: (closed) => this.#reportPorts(closed),
       signal: abort.signal,
     }).finally(() => {
@@ -191,7 +198,7 @@ export class TaskManager {
     switch (outcome.kind) {
       case "status":
         this.#resetRetries();
-        this.#advance(stopsForHost ? { ...outcome.status, message: HOST_SHUTDOWN } : outcome.status);
+        this.#advance(stopsForHost ? withTaskMessage(outcome.status, HOST_SHUTDOWN) : outcome.status);
         break;
       case "retry":
         this.#options.logger.warn("task step failed; retrying", {
@@ -200,7 +207,7 @@ export class TaskManager {
           error: outcome.error,
         });
         this.#firstFailureMs ??= this.#options.clock.monotonicMs();
-        this.#advance({ ...this.#task.status, error: outcome.error });
+        this.#advance(withTaskError(this.#task.status, outcome.error));
         // Skip the delay if the task was told to stop during the failed step.
         if (wanted === this.#shouldRun) await this.#pause(this.#backoff.nextMs(), signal);
         break;
@@ -221,18 +228,19 @@ export class TaskManager {
   }
 
   /** Reports progress, which also clears the last error and resets the retries. */
-  #reportProgress(message: string): void {
+  #reportProgress(progress: Progress): void {
     const nowMs = this.#options.clock.monotonicMs();
-    if (message === this.#task.status.message || nowMs < this.#quietUntilMs) return;
+    if (progress.message === this.#task.status.message || nowMs < this.#quietUntilMs) return;
     this.#quietUntilMs = nowMs + this.#quietMs;
     this.#quietMs = Math.min(QUIET_MAX_MS, this.#quietMs * 2);
     this.#resetRetries();
-    this.#advance({ ...this.#task.status, message, error: "" });
+    this.#advance(withTaskMessage(withTaskError(this.#task.status, ""), progress));
   }
 
   #reportPorts(closedPorts: ClosedPorts | undefined): void {
     const error = closedPorts === undefined ? "" : closedPortsText(closedPorts);
-    this.#advance({ ...this.#task.status, ...this.#controller?.status(), closedPorts, error });
+    const status = withTaskError(this.#task.status, error, because("closed-ports"));
+    this.#advance({ ...status, ...this.#controller?.status(), closedPorts });
   }
 
   #mayRetry(): boolean {

@@ -16,6 +16,7 @@ import { DEFAULTS } from "../proto/model/defaults.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { dataMountsOf } from "../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, wantsToRun } from "../proto/model/task/state.ts";
+import { withTaskError } from "../proto/model/task/status.ts";
 import type { Executor } from "./exec/executor.ts";
 import type { Journal } from "./journal.ts";
 import type { StatusReporter } from "./status-reporter.ts";
@@ -251,7 +252,11 @@ export class TaskSupervisor {
     } catch (error) {
       const message = `this node cannot write its journal: ${errorText(error)}`;
       this.#options.logger.error("task rejected", { task: task.id, error: message });
-      const status = { ...task.status, state: TaskState.REJECTED, atMs: this.#options.clock.now(), error: message };
+      const status = {
+        ...withTaskError(task.status, message),
+        state: TaskState.REJECTED,
+        atMs: this.#options.clock.now(),
+      };
       if (!isTerminal(task.status.state)) rejected = { ...task, status };
     }
     if (rejected !== undefined) this.#options.reporter.report(task.id, rejected.status);

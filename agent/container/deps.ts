@@ -4,6 +4,7 @@ import type { ContainerRuntime, RuntimeSpec } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Strict } from "../../proto/model/strict.ts";
+import type { ReportProgress } from "../../proto/model/task/status.ts";
 import type { LocalVolumes } from "../volume/local.ts";
 import type { RequestedImage } from "../image/provide.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
@@ -72,7 +73,7 @@ export interface ContainerImages {
    * Returns a container's image, pulling it if needed. There is no timeout while data keeps arriving. `report` receives
    * progress. Rejects with the source's own message, and with code Unavailable if a retry may succeed.
    */
-  provide(wanted: RequestedImage, report: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
+  provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ContainerImage>;
 }
 
 export interface ContainerImage {

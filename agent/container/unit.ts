@@ -8,7 +8,8 @@ import { type ExitRecord, removeTree } from "../../native/index.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
-import { LOST_CONTAINER } from "../../proto/model/task/lost-container.ts";
+import { because } from "../../proto/base/reason.ts";
+import { LOST_CONTAINER } from "../../proto/model/task/status.ts";
 import type { ContainerPhase } from "./phase.ts";
 import { WRITABLE_LAYER_DIRS } from "./files.ts";
 import type { HealthCheck } from "./health/config.ts";
@@ -137,7 +138,7 @@ export class ContainerUnit {
     } catch (error) {
       if (signal.aborted || !isSwarmError(error, "Unavailable")) throw error;
       await this.release({ kind: "lost" });
-      throw new SwarmError("Unavailable", LOST_CONTAINER, { cause: error });
+      throw new SwarmError("Unavailable", LOST_CONTAINER, { cause: error, reason: because("container-lost") });
     }
     const { deps, title } = this.#options;
     try {
@@ -159,7 +160,7 @@ export class ContainerUnit {
   /** Releases whatever remains of a lost container, and rejects. */
   async lost(): Promise<never> {
     await this.release({ kind: "lost" });
-    throw new SwarmError("Unavailable", LOST_CONTAINER);
+    throw new SwarmError("Unavailable", LOST_CONTAINER, { reason: because("container-lost") });
   }
 
   /** Releases the resources. If that fails, the exit is still reported and removal retries the cleanup. */

@@ -6,6 +6,7 @@ import type { ClosedPorts } from "../../proto/gen/route-specs.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, CapsulesOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import type { ReportProgress } from "../../proto/model/task/status.ts";
 
 /** Fetches a task's secrets and configs from the leader. */
 export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterable<FileVersion>;
@@ -41,7 +42,7 @@ export interface Controller {
    * Rejects with AlreadyExists if it was already created. Any other SwarmError rejects the task. `report` receives
    * progress for the task's status message, at any rate.
    */
-  prepare(signal: AbortSignal, report?: (message: string) => void): Promise<void>;
+  prepare(signal: AbortSignal, report?: ReportProgress): Promise<void>;
   /**
    * Starts the container. Resolves when it has exited, or is running, healthy and accepting connections on its routed
    * ports. Rejects with AlreadyExists if it is already running.

@@ -5,9 +5,11 @@
 import { AssertionError, never } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { because, codeOnly } from "../../proto/base/reason.ts";
 import type { TaskStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { type ReportProgress, withTaskMessage, progressOfTask } from "../../proto/model/task/status.ts";
 import type { Controller, ReportPorts } from "./executor.ts";
 import { exitError } from "./exit-error.ts";
 
@@ -53,7 +55,7 @@ export interface StepOptions {
   /** False once the retries are used up, which makes a transient failure final. */
   readonly mayRetry: boolean;
   /** Called with a new status message while the state stays the same. */
-  readonly onMessage: (message: string) => void;
+  readonly onMessage: ReportProgress;
   readonly onPorts?: ReportPorts;
   readonly signal: AbortSignal;
 }
@@ -85,14 +87,14 @@ export async function step(options: StepOptions): Promise<Outcome> {
 /** A task that fails to prepare keeps its last progress message. */
 async function prepared(options: StepOptions): Promise<Outcome> {
   const { controller, onMessage, signal, task } = options;
-  let { message } = task.status;
-  const work = controller.prepare(signal, (said) => {
-    message = said;
-    onMessage(said);
+  let progress = progressOfTask(task.status);
+  const work = controller.prepare(signal, (reported) => {
+    progress = reported;
+    onMessage(reported);
   });
   const outcome = await attempt(options, work, { state: TaskState.READY, message: "prepared" });
   if (outcome.kind !== "status" || outcome.status.state === TaskState.READY) return outcome;
-  return { ...outcome, status: { ...outcome.status, message } };
+  return { ...outcome, status: withTaskMessage(outcome.status, progress) };
 }
 
 interface Target {
@@ -124,7 +126,8 @@ function ended(options: StepOptions): Outcome {
   const { container } = options.controller.status();
   const error = exitError(container, options.task.spec.limits);
   if (error === "") return reached(options, { state: TaskState.COMPLETE, message: "finished" });
-  return withStatus(options, { state: TaskState.FAILED, message: options.task.status.message, error });
+  const { message } = options.task.status;
+  return withStatus(options, { state: TaskState.FAILED, message, error, why: because("exited") });
 }
 
 function reached(options: StepOptions, target: Target): Outcome {
@@ -139,10 +142,11 @@ function failed(options: StepOptions, error: unknown): Outcome {
   const temporary = status.state < TaskState.STARTING && isSwarmError(error, "Unavailable", "DeadlineExceeded");
   if (temporary && options.mayRetry) return { kind: "retry", error: text };
   const state = status.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;
-  return withStatus(options, { state, message: status.message, error: text });
+  const why = codeOnly(isSwarmError(error) ? error.reason : undefined) ?? because("other");
+  return withStatus(options, { state, message: status.message, error: text, why });
 }
 
-function withStatus(options: StepOptions, change: Target & { readonly error: string }): Outcome {
+function withStatus(options: StepOptions, change: Target & Pick<TaskStatus, "error" | "why">): Outcome {
   const info = options.controller.status();
   return {
     kind: "status",

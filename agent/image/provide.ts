@@ -16,8 +16,8 @@ import {
   parseImageReference,
 } from "../../proto/model/image/reference.ts";
 import { noSuchImage, withDemoHint } from "../../proto/model/image/no-such-image.ts";
-import { pullingMessage } from "../../proto/model/task/pulling.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
+import { type ReportProgress, pullProgress } from "../../proto/model/task/status.ts";
 import type { Descriptor, Origin, Registries } from "./content.ts";
 import { firstSource } from "./transfer/first-source.ts";
 import type { ImageStore, ResolvedImage } from "./store/image-store.ts";
@@ -86,11 +86,7 @@ export class ImageProvider {
    * `report` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
    * succeed.
    */
-  async provide(
-    wanted: RequestedImage,
-    report: (message: string) => void,
-    signal: AbortSignal,
-  ): Promise<ResolvedImage> {
+  async provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ResolvedImage> {
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
@@ -123,7 +119,7 @@ export class ImageProvider {
   /** Pulls a tag if it has moved or was pulled for another platform. On failure, the local copy is used. */
   async #refresh(
     pull: Pull & { readonly here: FoundImage },
-    report: (message: string) => void,
+    report: ReportProgress,
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, images, logger } = this.#options;
@@ -159,13 +155,13 @@ export class ImageProvider {
     return defined(root, "the result of a lookup");
   }
 
-  #pull(pull: Pull, report: (message: string) => void, signal: AbortSignal): Promise<void> {
+  #pull(pull: Pull, report: ReportProgress, signal: AbortSignal): Promise<void> {
     const { reference, root } = pull;
-    report(pullingMessage());
+    report(pullProgress());
     const work: Work<ByteProgress> = (onProgress, until) =>
       this.#pulls.run(() => this.#fetch(pull, onProgress, until), until);
     const key = reference.digest ?? `${fullReference(reference)} ${root?.digest ?? ""}`;
-    return this.#fetches.join(key, { work, onProgress: (bytes) => report(pullingMessage(bytes)) }, signal);
+    return this.#fetches.join(key, { work, onProgress: (bytes) => report(pullProgress(bytes)) }, signal);
   }
 
   async #registry({ reference, serviceId }: Pull, signal: AbortSignal): Promise<RegistryAccess> {

@@ -7,6 +7,7 @@ import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
@@ -19,6 +20,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
+import { type ReportProgress, UNHEALTHY_CONTAINER } from "../../proto/model/task/status.ts";
 import { DRAIN_TIMEOUT_MS_MAX } from "../../proto/model/routes/drain.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
@@ -48,7 +50,7 @@ const DRAIN_TIMEOUT_MS = 30_000;
 
 interface CreateOptions {
   readonly task: NormalizedTask;
-  readonly report: (message: string) => void;
+  readonly report: ReportProgress;
   readonly isTrial?: boolean;
 }
 
@@ -152,7 +154,7 @@ export class ContainerController implements Controller {
     this.#task = task;
   }
 
-  async prepare(signal: AbortSignal, report: (message: string) => void = ignored): Promise<void> {
+  async prepare(signal: AbortSignal, report: ReportProgress = ignored): Promise<void> {
     const { kind } = this.#unit.existing;
     if (kind === "created" || kind === "running" || kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
@@ -295,14 +297,14 @@ export class ContainerController implements Controller {
   }
 
   /** Runs outside the limit on concurrent creations, so that a slow pull does not block other tasks. */
-  async #image(report: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
+  async #image(report: ReportProgress, signal: AbortSignal): Promise<ContainerImage> {
     try {
       const { serviceId, spec } = this.#task;
       const provide = (wanted: ServiceImage): Promise<ContainerImage> =>
         this.#deps.images.provide({ ...wanted, serviceId }, report, signal);
       const own = await provide(spec.container);
       const image = await withMountedImages(own, spec.container.mounts, (mount) => provide(mountedImageOf(mount)));
-      report("preparing");
+      report({ message: "preparing" });
       return image;
     } catch (error) {
       throw withoutAlreadyExists(error);
@@ -388,7 +390,7 @@ export class ContainerController implements Controller {
     }
     if (this.#unit.existing.kind !== "running" || monitor?.health !== UNHEALTHY) return;
     await this.#stopUntilEnded(container, signal);
-    throw new SwarmError("FailedPrecondition", `task: unhealthy container: ${monitor.reason}`);
+    throw new SwarmError("FailedPrecondition", UNHEALTHY_CONTAINER + monitor.reason, { reason: because("unhealthy") });
   }
 
   /** A process blocked on a file server can survive SIGKILL. Reporting its exit early would start a second writer. */
@@ -467,7 +469,7 @@ export class ContainerController implements Controller {
           logPath: this.#deps.logs.pathOf(this.#unit),
           clock,
         };
-        const capsule = await capsuleOf(source, signal);
+        const capsule = { ...(await capsuleOf(source, signal)), why: isUnhealthy ? because("unhealthy") : undefined };
         const omitsLog = this.#deps.strict?.has("redis-log-tails") === true && this.spec.logDriver !== REDIS_DRIVER;
         const sent = omitsLog ? { ...capsule, log: [] } : capsule;
         if (redis !== undefined)

@@ -2,7 +2,8 @@
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { preconditionError } from "../../proto/base/errors.ts";
+import { preconditionError, SwarmError } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal, kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
@@ -97,8 +98,7 @@ export class LocalCopies implements VolumeCopies {
   /** `verb` is such as "remove". */
   checkUnpinned({ name, verb }: { readonly name: string; readonly verb: string }): void {
     const pin = this.#pins.values().find((each) => each.name === name);
-    if (pin !== undefined)
-      throw preconditionError(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
+    if (pin !== undefined) throw inUse(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
   }
 
   /** Keeps standalone containers off the volume until the returned function is called. Throws if one runs on it. */
@@ -253,9 +253,7 @@ export class LocalCopies implements VolumeCopies {
   #checkIdle({ name, verb }: { readonly name: string; readonly verb: string }): void {
     const running = this.#users.running(name);
     if (running.length > 0)
-      throw preconditionError(
-        `cannot ${verb} volume ${name}: it is in use by ${running.join(", ")}; stop that container first`,
-      );
+      throw inUse(`cannot ${verb} volume ${name}: it is in use by ${running.join(", ")}; stop that container first`);
   }
 }
 
@@ -267,4 +265,8 @@ export function checkCopyable(record: VolumeRecord): void {
   throw preconditionError(
     `volume ${record.name} cannot be moved, backed up or replaced: its data is ${where}; use that storage's own tools`,
   );
+}
+
+function inUse(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message, { reason: because("volume-in-use") });
 }

@@ -4,6 +4,7 @@ import type { StatsFs } from "node:fs";
 import { NEARLY_FULL_PERCENT } from "../../proto/base/disk-full.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../proto/base/units.ts";
+import { because } from "../../proto/base/reason.ts";
 
 /** For directories, metadata and what the volume gains while it is copied. */
 const MARGIN = 1.05;
@@ -20,5 +21,6 @@ export function checkSpace(
   throw new SwarmError(
     "ResourceExhausted",
     `not enough disk space for ${what}: it needs ${printDecimalBytes(withMargin)}, and only ${printDecimalBytes(roomBytes)} is left before the disk is ${NEARLY_FULL_PERCENT}% full; free some space on the node`,
+    { reason: because("no-space") },
   );
 }

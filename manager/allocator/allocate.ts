@@ -6,6 +6,7 @@ import { Endpoint, NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { withTaskError } from "../../proto/model/task/status.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { RestoreGate, mayOpenGate } from "../placement/restore-gate.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -222,6 +223,7 @@ export class AllocatePass implements Pass {
       atMs: run.now,
       message: "pending task scheduling",
       error: "",
+      why: undefined,
     };
     const { networks, without } = outcome.value;
     const allocated = { ...task, status, ports, networks };
@@ -242,7 +244,7 @@ export class AllocatePass implements Pass {
     { error, limit, waitsFor }: Blocker & { readonly limit: number },
   ): StepResult {
     if (task.status.error !== error) {
-      const held = { ...task, status: { ...task.status, error } };
+      const held = { ...task, status: withTaskError(task.status, error) };
       if (!tx.fits(limit, [held])) return "full";
       tx.tasks.update(held);
     }

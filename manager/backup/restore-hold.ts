@@ -8,7 +8,7 @@ import { sharesRouter } from "../../proto/model/network/nat.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { keptTasks } from "../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
+import { hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { copyId, isHome, putCopies } from "../volumes/copies.ts";
@@ -51,7 +51,7 @@ export async function beginHold(
   const nodes = draft
     .view()
     .nodes.all()
-    .filter(({ status }) => status.message !== LEFT_MESSAGE);
+    .filter(({ status }) => !hasLeftCluster(status));
   // A node that was down may have come back, so it gets the same time to connect as the others.
   for (const node of nodes.filter(({ status }) => status.state === NodeStatus_State.DOWN)) {
     const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };

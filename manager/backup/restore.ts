@@ -12,6 +12,8 @@ import { newId } from "../../proto/model/ids.ts";
 import { normalizeNode } from "../../proto/model/objects.ts";
 import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
+import { compose } from "../../proto/model/note.ts";
+import { withFailure } from "../control/stack/deployments.ts";
 import type { RestoreGroupRequest } from "../types.ts";
 import { IDLE } from "../volumes/backups/runs.ts";
 import { cancelTest } from "../volumes/restore-tests/runs.ts";
@@ -116,7 +118,7 @@ async function endDeployments(draft: Store): Promise<void> {
   const reason = "the cluster was restored from a backup taken during this operation: run the command again";
   for (const deployment of draft.view().deployments.all())
     if (!hasEnded(deployment) && deployment.state !== DeploymentState.STORING)
-      await draft.update((tx) => tx.deployments.update({ ...deployment, state: DeploymentState.FAILED, reason }));
+      await draft.update((tx) => tx.deployments.update(withFailure(deployment, compose(reason))));
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { because } from "../../proto/base/reason.ts";
 import {
   type ListWebhooksResponse,
   type SetWebhookRequest,
@@ -60,7 +61,9 @@ export async function setWebhook(
 export function listWebhooks(view: ReadTx, context: CallContext): ListWebhooksResponse {
   const all = view.webhooks.all().toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
   return {
-    webhooks: all.map((each) => redactFor(context, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
+    webhooks: all.map((each) =>
+      redactFor(context, "webhook", each.url === "" ? { ...each, error: URL_LOST, why: because("url-lost") } : each),
+    ),
     waiting: Object.fromEntries(all.map(({ id }) => [id, view.webhookMessages.byWebhook(id).length])),
   };
 }

@@ -1,13 +1,15 @@
 // The dispatcher's writes to nodes and tasks. Each re-reads the transaction and may turn out to be a no-op.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { because } from "../../proto/base/reason.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
 import { encoded } from "../../proto/model/encoded.ts";
 import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
-import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
+import { LEFT_MESSAGE, hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
+import { type Progress, withTaskMessage } from "../../proto/model/task/status.ts";
 import type { WriteTx } from "../store/tx.ts";
 import type { Write } from "./batch-writer.ts";
 import { keyGeneration, withOwnKeys } from "./network/tunnel-keys.ts";
@@ -56,7 +58,7 @@ export function nodeState(
       if (change.stale() || node.status.state === change.state) return node;
       const { state, message, hostAnswers } = change;
       const downAtMs = state === NodeStatus_State.DOWN ? tx.atMs : undefined;
-      const status = { ...node.status, state, message, downAtMs, hostAnswers };
+      const status = { ...node.status, state, message, why: undefined, downAtMs, hostAnswers };
       return withLock({ ...node, status }, change.isLocked === true);
     })(tx);
 }
@@ -65,9 +67,8 @@ export function nodeState(
 export function nodeLeft(nodeId: string, stale: () => boolean): Write {
   return onNode(nodeId, (node, tx) => {
     const { addr, downAtMs = tx.atMs } = node.status;
-    return stale()
-      ? node
-      : { ...node, status: { state: NodeStatus_State.DOWN, message: LEFT_MESSAGE, addr, downAtMs } };
+    const status = { state: NodeStatus_State.DOWN, message: LEFT_MESSAGE, why: because("node-left"), addr, downAtMs };
+    return stale() ? node : { ...node, status };
   });
 }
 
@@ -77,8 +78,8 @@ export function nodeLocked(nodeId: string, isLocked: boolean): Write {
 
 /** Changes only the reason why a node is down. Returns the same object if there is no change. */
 export function withLock(node: NormalizedNode, isLocked: boolean): NormalizedNode {
-  const { locked = false, message, state } = node.status;
-  if (state !== NodeStatus_State.DOWN || message === LEFT_MESSAGE || locked === isLocked) return node;
+  const { locked = false, state } = node.status;
+  if (state !== NodeStatus_State.DOWN || hasLeftCluster(node.status) || locked === isLocked) return node;
   const reason = isLocked
     ? { locked: true, message: LOCKED_MESSAGE }
     : { locked: undefined, message: "heartbeat failure" };
@@ -103,11 +104,11 @@ export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): W
 }
 
 /** Marks a task that will never get another status report. */
-export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; readonly message: string }): Write {
+export function taskOrphaned(taskId: string, change: Progress & { readonly nowMs: UnixMs }): Write {
   return (tx) => {
     const task = tx.tasks.get(taskId);
     if (task === undefined || task.status.state < TaskState.ASSIGNED || isTerminal(task.status.state)) return 0;
-    const status = { ...task.status, state: TaskState.ORPHANED, atMs: change.nowMs, message: change.message };
+    const status = { ...withTaskMessage(task.status, change), state: TaskState.ORPHANED, atMs: change.nowMs };
     const changed = { ...task, status };
     tx.tasks.update(changed);
     return encoded(Task, changed).byteLength;

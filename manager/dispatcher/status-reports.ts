@@ -3,6 +3,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseIpRange } from "../../proto/base/ip.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { codeOnly } from "../../proto/base/reason.ts";
 import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../proto/gen/objects.ts";
 import { encoded } from "../../proto/model/encoded.ts";
@@ -71,6 +72,7 @@ export function checkStatus(status: TaskStatus): TaskStatus {
     throw new SwarmError("InvalidArgument", "a status has too many closed ports or listeners, or an invalid listener");
   return {
     ...status,
+    why: codeOnly(status.why),
     message: sanitizeLine(status.message.slice(0, TEXT_LENGTH_MAX)),
     error: sanitizeLine(status.error.slice(0, TEXT_LENGTH_MAX)),
   };

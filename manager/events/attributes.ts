@@ -22,19 +22,21 @@ import { imageWithDigest } from "../../proto/model/image/service-image.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
+import { errorOfTask } from "../../proto/model/task/status.ts";
 import { ROLE_NAMES } from "../../proto/model/users/user.ts";
 import { restoreTestStatusOf } from "../../proto/model/volume/restore-test.ts";
+import { type Note, noteOf } from "../../proto/model/note.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 
 /** Undefined and empty values are omitted. */
-export type Attributes = Readonly<Record<string, string | number | undefined>>;
+export type Attributes = Readonly<Record<string, string | number | Note | undefined>>;
 
 export interface Outline {
   readonly type: string;
   /** Included in every event of the object. */
   readonly about: Attributes;
   /** Included when they change, as in "state.old" and "state.new". */
-  readonly facts?: Attributes;
+  readonly facts?: Readonly<Record<string, string | number | undefined>>;
   /** Included when the object is created and when its state changes. */
   readonly details?: Attributes;
 }
@@ -130,7 +132,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
   }),
   task: (task, find) => {
-    const { container, error, state } = task.status;
+    const { container, state } = task.status;
     return {
       type: "task",
       about: {
@@ -139,7 +141,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
         "service.id": task.serviceId,
         stack: task.serviceLabels[STACK_LABEL],
         ...onNode(task.nodeId, find),
-        reason: error,
+        reason: errorOfTask(task.status),
       },
       facts: {
         state: taskStateName(state),
@@ -161,20 +163,20 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: { name, service: name, "service.id": serviceId, stack: labels[STACK_LABEL], number },
     details: { cause: action },
   }),
-  deployment: ({ isRemoval, number, reason, stack, state }) => ({
+  deployment: ({ isRemoval, number, reason, stack, state, why }) => ({
     type: "stack",
     about: { name: stack, number, operation: isRemoval ? "remove" : "deploy" },
     facts: { state: enumValueName(Deployment_State, state) },
-    details: { reason },
+    details: { reason: noteOf(reason, why) },
   }),
-  deploymentStep: ({ action, deploymentId, kind, message, name, state }, find) => ({
+  deploymentStep: ({ action, deploymentId, kind, message, name, state, why }, find) => ({
     type: "step",
     about: {
       name,
       stack: find("deployment", deploymentId)?.stack,
       kind: enumValueName(DeploymentStep_Kind, kind),
       operation: enumValueName(DeploymentStep_Action, action),
-      reason: message,
+      reason: noteOf(message, why),
     },
     facts: { state: enumValueName(DeploymentStep_State, state) },
   }),

@@ -8,6 +8,8 @@ import { KINDS } from "../store/kinds.ts";
 
 /** Maps whose keys are user-defined. */
 const MAP = /(labels|options|sysctls)$/i;
+/** A reason changes only with its text, and older managers do not have it. */
+const UNLISTED = /^meta$|\bwhy(Stopped)?$/;
 
 /**
  * Returns spec fields as in "task.container.env". With "all", also returns other fields, as in "cert_expires_at_ms".
@@ -15,7 +17,7 @@ const MAP = /(labels|options|sysctls)$/i;
 export function changedFields({ kind, object, old }: StoreEvent, which: "spec" | "all"): readonly string[] {
   const found: string[] = [];
   const compare = (pair: readonly unknown[], path: string): void => {
-    if (path === "meta" || Object.hasOwn(KINDS[kind].secrets, path) || equalValues(pair[0], pair[1])) return;
+    if (UNLISTED.test(path) || Object.hasOwn(KINDS[kind].secrets, path) || equalValues(pair[0], pair[1])) return;
     const [before, after] = pair.map(fieldsOf);
     if (before === undefined || after === undefined || MAP.test(path)) found.push(path);
     else

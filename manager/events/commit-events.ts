@@ -48,6 +48,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     action,
     id,
     attributes: texts({ ...attributes, by: commit.author ?? authors.get(id) }),
+    ...shownPart(attributes),
     atUs: Math.round(atMs * 1_000),
     index,
     place,
@@ -83,7 +84,7 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (change.action === "remove") return draft(kind === "deployment" ? "prune" : "remove");
   if (old === undefined) return draft(kind === "deployment" ? "started" : "create", details);
   const before = OUTLINES[kind](old as never, find).facts ?? {};
-  const changed: Record<string, Attributes[string]> = {};
+  const changed: Record<string, string | number | undefined> = {};
   for (const [key, now] of Object.entries(facts)) {
     if (now === before[key] || now === undefined) continue;
     changed[`${key}.new`] = now;
@@ -128,7 +129,17 @@ function laterAuthors(changes: readonly StoreEvent[], find: Find): ReadonlyMap<s
 /** Docker's events always have a name attribute, even an empty one. */
 function texts(attributes: Attributes): Record<string, string> {
   const said: Record<string, string> = { name: "" };
-  for (const [key, value] of Object.entries(attributes))
-    if (value !== undefined && value !== "") said[key] = String(value).slice(0, VALUE_LENGTH_MAX).toWellFormed();
+  for (const [key, value] of Object.entries(attributes)) {
+    const text = typeof value === "object" ? value.text : String(value ?? "");
+    if (text !== "") said[key] = limited(text);
+  }
   return said;
+}
+
+function shownPart({ reason }: Attributes): Pick<ClusterEvent, "shownReason"> {
+  return typeof reason === "object" && reason.text !== "" ? { shownReason: limited(reason.shown) } : {};
+}
+
+function limited(text: string): string {
+  return text.slice(0, VALUE_LENGTH_MAX).toWellFormed();
 }

@@ -5,7 +5,7 @@ import type { NormalizedService } from "../../proto/model/objects.ts";
 import { canarySummary } from "../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../proto/model/routes/canary.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { isRollback, updateStateName } from "../../proto/model/service/update-plan.ts";
+import { isRollback, updateStateName, stopNote } from "../../proto/model/service/update-plan.ts";
 import type { Attributes } from "./attributes.ts";
 
 /** Returns undefined if no update started or changed state. */
@@ -29,7 +29,7 @@ export function updateTransition(change: {
       "service.id": id,
       stack: spec.labels[STACK_LABEL],
       image: spec.task.container.image,
-      reason: isPromotion ? canarySummary(after) : after.reason || (isPaused ? after.message : ""),
+      reason: isPromotion ? canarySummary(after) : isPaused || after.reason !== "" ? stopNote(after) : "",
     },
   };
 }

@@ -186,7 +186,7 @@ class Simulation {
     for (const task of this.#simulatedTasks()) {
       const state = reached(task);
       if (state === undefined || !tx.fits(BATCH_SIZE, [task])) continue;
-      const status = { ...task.status, state, atMs: this.#now, message: "", error: "" };
+      const status = { ...task.status, state, atMs: this.#now, message: "", error: "", why: undefined };
       tx.tasks.update(withStatus(task, status, this.#now));
       moved = true;
     }

@@ -8,8 +8,8 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { disconnectDeadline, waitsForDownNode } from "../../proto/model/service/disconnect.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { drainsStopFirst } from "../../proto/model/service/move-plan.ts";
-import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
+import { isStoppedByHost } from "../../proto/model/task/status.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitsPorts } from "../../proto/model/routes/closed-ports.ts";

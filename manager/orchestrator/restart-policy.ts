@@ -5,9 +5,8 @@ import { type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/spe
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { RAN_WELL_MIN_MS, firstDelayMs, ranMs } from "../../proto/model/task/early-exit.ts";
-import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
-import { failedToPull } from "../../proto/model/task/pulling.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
+import { failedToPull, isStoppedByHost } from "../../proto/model/task/status.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;

@@ -6,7 +6,6 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { extraRegistrationMs } from "../../proto/model/registration.ts";
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
-import { isStoppedByHost } from "../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
@@ -24,6 +23,7 @@ import { WakeTimes } from "../wake-times.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
+import { isStoppedByHost } from "../../proto/model/task/status.ts";
 import { drainLimitMs } from "../../proto/model/routes/drain.ts";
 import {
   afterRestart,

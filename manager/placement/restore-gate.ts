@@ -9,7 +9,6 @@ import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../pr
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import {
   APPLY_COMMAND,
-  GONE_MESSAGE,
   restoreHoldOf,
   isUnidentified,
   keptTasks,
@@ -20,6 +19,7 @@ import {
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { hasTaskReason } from "../../proto/model/task/status.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { isSameSlot } from "../store/slot-name.ts";
@@ -132,7 +132,7 @@ export class RestoreGate {
  */
 function mayFollow(kept: NormalizedTask, last: NormalizedTask | undefined): boolean {
   if (last === undefined || !isTerminal(last.status.state)) return false;
-  if (last.status.state === TaskState.ORPHANED) return last.status.message === GONE_MESSAGE;
+  if (last.status.state === TaskState.ORPHANED) return hasTaskReason(last.status, "ended-since-backup");
   return last.status.state === TaskState.SHUTDOWN || last.status.atMs <= kept.status.atMs;
 }
 

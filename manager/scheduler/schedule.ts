@@ -2,8 +2,10 @@
 // node, service or other task changes. Node selection is in manager/placement.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { type Reason, because } from "../../proto/base/reason.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { withTaskError } from "../../proto/model/task/status.ts";
 import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import type { Pass } from "../pass.ts";
 import { candidateNodes, chooserFor } from "../placement/choose.ts";
@@ -43,11 +45,16 @@ interface Run {
   looks: number;
 }
 
+interface Unplaced {
+  readonly error: string;
+  readonly why: Reason;
+}
+
 /** Supplies nodes for one group's tasks, or the reason that there are none, and counts the nodes examined. */
 interface NodeSource {
   readonly next: () => NodeLoad | undefined;
   readonly taken: () => void;
-  readonly nothing: () => string;
+  readonly nothing: () => Unplaced;
   /** Whether a new source may have more nodes once this one has none. */
   readonly isPartial: () => boolean;
 }
@@ -115,7 +122,7 @@ export class SchedulePass implements Pass {
       }
       if (load === undefined) {
         const note = requested.nothing();
-        if (isParked && (task.status.error === note || waitsForPredecessor(tx, task))) return true;
+        if (isParked && (task.status.error === note.error || waitsForPredecessor(tx, task))) return true;
         // The reason has changed, so every parked task needs a status update.
         if (isParked) this.#groups.unpark(group);
         if (!waitsForPredecessor(tx, task) && !this.#write(tx, noted(task, note), run)) return false;
@@ -141,10 +148,13 @@ export class SchedulePass implements Pass {
     const ofVolumes = volumeFilter({ tx, book, task, filters: general });
     const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
     if (ofVolumes !== undefined || (task.slot !== 0 && task.spec.container.mounts.length > 0)) run.looks += book.size;
-    let reason: string | undefined;
-    const nothing = (): string => {
+    let reason: Unplaced | undefined;
+    const nothing = (): Unplaced => {
       if (reason === undefined) {
-        reason = ofVolumes?.obstacle() ?? explainNoSuitableNode(general, candidateNodes(book, request));
+        const obstacle = ofVolumes?.obstacle();
+        reason = obstacle
+          ? { error: obstacle.reason, why: because(obstacle.isLasting === true ? "volume-obstacle" : "other") }
+          : { error: explainNoSuitableNode(general, candidateNodes(book, request)), why: because("no-suitable-node") };
         run.looks += task.slot === 0 ? 1 : book.size;
       }
       return reason;
@@ -195,12 +205,12 @@ function isLiving({ status }: NormalizedTask): boolean {
 
 function assigned(task: NormalizedTask, load: NodeLoad, now: UnixMs): NormalizedTask {
   const message = "scheduler assigned task to node";
-  const status = { ...task.status, state: TaskState.ASSIGNED, atMs: now, message, error: "" };
+  const status = { ...task.status, state: TaskState.ASSIGNED, atMs: now, message, error: "", why: undefined };
   return { ...task, nodeId: load.node.id, generic: load.chooseGeneric(task), status };
 }
 
-function noted(task: NormalizedTask, error: string): NormalizedTask {
-  return task.status.error === error ? task : { ...task, status: { ...task.status, error } };
+function noted(task: NormalizedTask, { error, why }: Unplaced): NormalizedTask {
+  return task.status.error === error ? task : { ...task, status: withTaskError(task.status, error, why) };
 }
 
 /** Its error is part of a waiting task's reason. */

@@ -4,6 +4,7 @@
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { Action, type NormalizedStep } from "../../proto/model/service/stack.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { type Note, compose } from "../../proto/model/note.ts";
 import { liveService } from "../store/lookups.ts";
 import { type Write, currentWrites, overlapsOf, without, writesOf } from "../volumes/shared-data.ts";
 import type { Turn } from "./turn.ts";
@@ -37,8 +38,8 @@ export function awaitedTakers(turn: Turn, step: NormalizedStep): readonly Normal
   });
 }
 
-export function unreleasedText({ name }: NormalizedStep): string {
-  return `service ${name} has not released its data`;
+export function unreleasedText({ name }: NormalizedStep): Note {
+  return compose(`service ${name} has not released its data`);
 }
 
 function gainedBy({ tx }: Turn, step: NormalizedStep, spec: NormalizedServiceSpec | undefined): readonly Write[] {

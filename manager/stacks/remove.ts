@@ -11,7 +11,9 @@ import {
 } from "../../proto/model/service/stack.ts";
 import { isOnNetwork } from "../../proto/model/task/networks.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { compose, noteOf } from "../../proto/model/note.ts";
 import { removeObject } from "../control/stack/apply.ts";
+import { withFailure } from "../control/stack/deployments.ts";
 import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import { liveService } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -81,10 +83,8 @@ export function finish(turn: Turn, state: DeploymentState): void {
   const subcommand = state === DeploymentState.COMPLETE ? "remove" : "roll back";
   const lines = failed
     .slice(0, FAILURES_NAMED_MAX)
-    .map((step) => `failed to ${subcommand} ${stepTitle(step)}: ${step.message}`);
-  updateDeployment(turn, {
-    ...deployment,
-    state: DeploymentState.FAILED,
-    reason: [deployment.reason, ...lines].join("\n").trim(),
-  });
+    .map((step) => compose(`failed to ${subcommand} ${stepTitle(step)}: `, noteOf(step.message, step.why)));
+  if (deployment.reason !== "") lines.unshift(noteOf(deployment.reason, deployment.why));
+  const reason = lines.reduce((above, line) => compose(above, "\n", line));
+  updateDeployment(turn, withFailure(deployment, reason));
 }

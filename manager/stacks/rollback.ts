@@ -6,6 +6,7 @@ import { type NormalizedService, normalizeServiceSpec } from "../../proto/model/
 import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { compose, noteOf } from "../../proto/model/note.ts";
 import { slotsOf } from "../orchestrator/slots.ts";
 import { makesSameTasks } from "../control/services/last-working.ts";
 import { undoFile } from "../control/stack/secrets.ts";
@@ -15,7 +16,16 @@ import { liveService } from "../store/lookups.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, serviceProgressOf } from "./service-progress.ts";
-import { TransactionFull, type Turn, attempt, awaitsPromotion, currentStep, updateStep, resume } from "./turn.ts";
+import {
+  TransactionFull,
+  type Turn,
+  attempt,
+  awaitsPromotion,
+  currentStep,
+  updateStep,
+  resume,
+  type StepChange,
+} from "./turn.ts";
 
 export function advanceRollback(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
@@ -95,14 +105,14 @@ function restore(turn: Turn, step: NormalizedStep): void {
   if (!isSettled(turn, step)) updateStep(turn, step, watch(turn, currentStep(turn, step)));
 }
 
-function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
+function watch(turn: Turn, step: NormalizedStep): StepChange {
   const { tx } = turn;
   const service = liveService(tx, step.objectId);
-  if (service === undefined) return { state: StepState.FAILED, message: "it was removed during the rollback" };
+  if (service === undefined) return { state: StepState.FAILED, message: compose("it was removed during the rollback") };
   if (service.jobStatus?.halted === true) {
     const wanted = tx.tasks.byService(service.id).filter((task) => wantsToRun(task.desiredState));
     if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new TransactionFull();
-    return { state: StepState.UNDONE, message: "not run again" };
+    return { state: StepState.UNDONE, message: compose("not run again") };
   }
   const standing = serviceProgressOf(tx, service);
   const { ready, wanted, failure, trouble } = standing;
@@ -111,15 +121,20 @@ function watch(turn: Turn, step: NormalizedStep): Partial<NormalizedStep> {
   const { updateStatus: status } = service;
   // Only the user can continue their own update.
   if (isPaused(status) && !isRollback(status) && !makesSameTasks(normalizeServiceSpec(step.specBefore), service.spec))
-    return { state: StepState.FAILED, message: `it was updated during the rollback: ${status.message}` };
+    return {
+      state: StepState.FAILED,
+      message: compose("it was updated during the rollback: ", noteOf(status.message, status.why)),
+    };
   // A task failed during the rollback but its replacement is running, or a late standby is now prepared, so the
   // old spec is not at fault.
   if (ready + lateStandbys(turn, service) === standing.fresh) resume(turn, service);
-  if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
-  if (awaitsPromotion(service)) return { state: StepState.FAILED, message: status?.message ?? "" };
-  if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
+  if (ready >= Math.min(wanted, step.runningBefore ?? wanted))
+    return { state: StepState.UNDONE, message: compose(count) };
+  if (awaitsPromotion(service))
+    return { state: StepState.FAILED, message: status && noteOf(status.message, status.why) };
+  if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason };
   const why = (failure ?? trouble)?.reason ?? "timed out";
-  return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };
+  return { state: StepState.FAILED, message: compose(`its previous spec was restored, with ${count}; `, why) };
 }
 
 /** Counts the prepared standbys of an update that a failure has paused. They start only if it is resumed. */

@@ -2,6 +2,7 @@
 // failure. A service is monitored until the deployment ends, even after its dependents have started.
 
 import { printDuration } from "../../proto/base/units.ts";
+import { reasonFields } from "../../proto/base/reason.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import {
   type NormalizedStep,
@@ -12,7 +13,8 @@ import {
   stepTitle,
 } from "../../proto/model/service/stack.ts";
 import { awaitsScaleDown } from "../../proto/model/routes/scale-down.ts";
-import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { isPaused, isRollback, isUpdateInProgress, stopNote } from "../../proto/model/service/update-plan.ts";
+import { compose, quoted } from "../../proto/model/note.ts";
 import { applyStep } from "../control/stack/apply.ts";
 import { failedDeployment, withDeploymentState } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
@@ -52,7 +54,7 @@ export function advanceRollout(turn: Turn): void {
   if (failure !== undefined) fail(turn, failure);
   else if (isSteady) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
   else if (turn.isOverdue && late !== undefined)
-    fail(turn, { ...late, reason: `not done after ${printDuration(deployment.timeoutMs)}: ${late.reason}` });
+    fail(turn, { ...late, reason: compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason) });
 }
 
 /** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */
@@ -66,7 +68,7 @@ function failureAmong(created: Created): Failure | undefined {
 }
 
 function named(step: NormalizedStep, { reason, taskId }: Failure): Failure {
-  return { reason: `${stepTitle(step)}: ${reason}`, taskId };
+  return { reason: compose(`${stepTitle(step)}: `, reason), taskId };
 }
 
 function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
@@ -78,20 +80,23 @@ function advance(turn: Turn, step: NormalizedStep, created: Created): Verdict {
     const giver = awaitedGiver(turn, step);
     if (giver !== undefined) return { kind: "waiting", reason: unreleasedText(giver) };
     // The step would be rolled back at once, which could stop a migration halfway.
-    if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not started" };
+    if (turn.isOverdue && step.action !== Action.KEEP)
+      return { kind: "waiting", reason: compose("it has not started") };
     const reason = attempt(turn, () => applyStep(turn, step));
     if (reason !== undefined) return { kind: "failed", reason };
   }
   if (step.kind !== StepKind.SERVICE) return { kind: "steady" };
   if (step.action !== Action.REMOVE_FIRST) return watch(turn, currentStep(turn, step), created);
-  return hasStopped(turn.tx, step) ? { kind: "steady" } : { kind: "waiting", reason: "its tasks have not stopped" };
+  return hasStopped(turn.tx, step)
+    ? { kind: "steady" }
+    : { kind: "waiting", reason: compose("its tasks have not stopped") };
 }
 
 function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   const isKept = step.action === Action.KEEP;
   if (isKept && step.state === StepState.DONE) return { kind: "steady" };
   const service = liveService(turn.tx, step.objectId);
-  if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
+  if (service === undefined) return { kind: "failed", reason: compose("it was removed during the deploy") };
   const isNew = step.action === Action.CREATE;
   // The ports of an existing service are judged by its update.
   const standing = serviceProgressOf(turn.tx, service, isNew ? { judgePortsAtMs: turn.now } : {});
@@ -103,13 +108,13 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   const failure =
     (isKept || isResumed ? undefined : updateFailure(step, service)) ?? (isNew ? undefined : standing.failure);
   if (failure !== undefined) return { kind: "failed", ...failure };
-  const count = countText(standing, service);
+  const count = compose(countText(standing, service));
   if (standing.ready < standing.wanted || awaitsScaleDown(service, standing.ready)) {
     const { reason, taskId } = standing.trouble ?? {};
-    updateStep(turn, step, { state: StepState.STARTED, message: reason ?? "" });
-    return { kind: "waiting", reason: reason === undefined ? count : `${count}; ${reason}`, taskId };
+    updateStep(turn, step, { state: StepState.STARTED, message: reason });
+    return { kind: "waiting", reason: reason === undefined ? count : compose(count, "; ", reason), taskId };
   }
-  const message = standing.warning === undefined ? count : `${count}; WARNING: ${standing.warning}`;
+  const message = standing.warning === undefined ? count : compose(count, "; ", quoted(`WARNING: ${standing.warning}`));
   updateStep(turn, step, { state: StepState.DONE, message });
   const isWatched = standing.steadyAtMs > turn.now || isResumed || isUpdateInProgress(service.updateStatus);
   return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
@@ -121,6 +126,6 @@ function updateFailure(step: NormalizedStep, service: NormalizedService): Failur
   if (status === undefined) return undefined;
   const isBack = service.specVersion !== step.specVersion && isRollback(status);
   if (!isBack && !isPaused(status)) return undefined;
-  const reason = status.reason || status.message;
-  return { reason, taskId: /termination of task (\w+)/.exec(reason)?.[1] };
+  const reason = stopNote(status);
+  return { reason, taskId: reasonFields(reason.why, "task-failed")?.taskId };
 }

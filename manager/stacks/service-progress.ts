@@ -15,10 +15,12 @@ import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
+import { errorOfTask } from "../../proto/model/task/status.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { awaitsPorts, isRoutedAndHealthy } from "../../proto/model/routes/closed-ports.ts";
 import { PortDeadline, WRONG_PORT_MS } from "../../proto/model/routes/port-deadline.ts";
+import { type Note, compose } from "../../proto/model/note.ts";
 import { type Slot, isFinished, slotsOf, withoutPlaceholder } from "../orchestrator/slots.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -30,7 +32,7 @@ const EXITS_MAX = 5;
 const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 export interface Failure {
-  readonly reason: string;
+  readonly reason: Note;
   readonly taskId?: string | undefined;
 }
 
@@ -164,12 +166,13 @@ function troubleOf(slot: Slot, service: NormalizedService): Failure | undefined 
   if (task === undefined) {
     const hasEnded = slot.current.restarts + slot.current.quickFailures > 0;
     return hasEnded
-      ? { reason: `task ${taskName(slot.current)} has exited: see "capsule ls" for the reason` }
+      ? { reason: compose(`task ${taskName(slot.current)} has exited: see "capsule ls" for the reason`) }
       : undefined;
   }
   const { error, state } = task.status;
-  const why = state === TaskState.COMPLETE ? "it exited on its own; for one-off work use mode: replicated-job" : error;
-  return { reason: `task ${taskName(task)}: ${why || "it failed"}`, taskId: task.id };
+  const cause = error === "" ? "it failed" : errorOfTask(task.status);
+  const why = state === TaskState.COMPLETE ? "it exited on its own; for one-off work use mode: replicated-job" : cause;
+  return { reason: compose(`task ${taskName(task)}: `, why), taskId: task.id };
 }
 
 function hasFailedPermanently(slot: Slot, service: NormalizedService): boolean {

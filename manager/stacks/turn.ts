@@ -1,11 +1,12 @@
 // The context for processing one deployment in one run of the passes: its current steps, and atomic writes.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, hasReason } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, withoutPayload } from "../../proto/model/service/stack.ts";
 import { isPaused } from "../../proto/model/service/update-plan.ts";
+import { type Note, quoted, asMessage, compose } from "../../proto/model/note.ts";
 import { stepsOf } from "../control/stack/deployments.ts";
 import type { Writer } from "../control/stack/write-service.ts";
 import { resumed } from "../control/services/steer-update.ts";
@@ -50,20 +51,22 @@ export function write({ tx, limit }: Turn, action: () => void): void {
 }
 
 /** Like `write`, but returns the error message if the change is rejected. */
-export function attempt(turn: Turn, action: () => void): string | undefined {
+export function attempt(turn: Turn, action: () => void): Note | undefined {
   try {
     write(turn, action);
     return undefined;
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    return errorText(error);
+    return hasReason(error, "object-removed") ? compose(error.message) : quoted(error.message);
   }
 }
 
+export type StepChange = Partial<Omit<NormalizedStep, "message" | "why">> & { readonly message?: Note | undefined };
+
 /** Updates the step if it changed, dropping its payload, which is no longer needed. */
-export function updateStep(turn: Turn, step: NormalizedStep, change: Partial<NormalizedStep>): void {
+export function updateStep(turn: Turn, step: NormalizedStep, change: StepChange): void {
   const before = currentStep(turn, step);
-  const after = { ...withoutPayload(before), message: "", ...change };
+  const after = { ...withoutPayload(before), ...change, ...asMessage(change.message ?? "") };
   if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
 }
 

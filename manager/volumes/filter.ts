@@ -7,6 +7,7 @@ import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "..
 import { isJob } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPausing, isPlaceholder } from "../../proto/model/volume/move.ts";
+import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { type Filter, acceptsAll } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { LoadBook } from "../placement/load-book.ts";
@@ -31,7 +32,7 @@ export interface VolumeFilter extends Filter {
   /**
    * Returns the reason if the task's data is why it has no node. This replaces the usual "no suitable node" message.
    */
-  readonly obstacle: () => string | undefined;
+  readonly obstacle: () => Obstacle | undefined;
   /** It accepts each node for one task only. Further tasks of the group need a new filter. */
   readonly isPartial?: boolean;
 }
@@ -51,27 +52,27 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
   const recovering = awaitedRecovery(tx, task);
-  if (recovering !== undefined) return nowhere(recovering.reason);
+  if (recovering !== undefined) return nowhere(recovering);
   const move = moveAwaitedBy(tx, service, task);
   if (isPlaceholder(task)) return only(({ node }) => node.id === move?.targetNodeId);
   // Until the move stops the tasks, they may still start on the source.
   if (move !== undefined && (isPausing(move) || obstacleFor(tx, service, task) !== undefined))
-    return nowhere(waitingForMove(move));
+    return nowhere({ reason: waitingForMove(move) });
   // A task with desired state READY can be prepared meanwhile. One with RUNNING would start as soon as it has a node.
   const writer = earlierWriters(tx, service, task).find(
     ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
   );
   if (writer !== undefined) return nowhere(waitingFor(tx, writer));
   const restoring = awaitedRestore(tx, task);
-  if (restoring !== undefined) return nowhere(restoring);
+  if (restoring !== undefined) return nowhere({ reason: restoring });
   const unreported = awaitedReports(tx);
   if (unreported !== undefined && (usesOf(service, task).length > 0 || awaitedData(tx, service, task).length > 0))
-    return nowhere(unreported);
+    return nowhere({ reason: unreported });
   const unsure = usesOf(service, task).find(({ name }) =>
     tx.volumes.byName(name).some((copy) => mayBeNewest(tx, copy)),
   );
   if (unsure !== undefined)
-    return nowhere(`the restore must finish first, because volume ${unsure.name} may have a newer copy`);
+    return nowhere({ reason: `the restore must finish first, because volume ${unsure.name} may have a newer copy` });
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
   const reason = blockedRequirement(tx, awaitedData(tx, service, task));
@@ -79,13 +80,15 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
 }
 
 /** Like `byData`, but never accepts the nodes in `blocked`, which maps their IDs to the reason. */
-function avoiding(question: FilterContext, blocked: ReadonlyMap<string, string>): VolumeFilter {
+function avoiding(question: FilterContext, blocked: ReadonlyMap<string, Obstacle>): VolumeFilter {
   const { book, filters } = question;
   const unblocked: Filter = {
     accepts: ({ node }) => !blocked.has(node.id),
     reason: () => "",
     refusals: ({ node }) =>
-      [blocked.get(node.id) ?? []].flat().map((message) => ({ message, remedy: "use another node or volume name" })),
+      [blocked.get(node.id)?.reason ?? []]
+        .flat()
+        .map((message) => ({ message, remedy: "use another node or volume name" })),
   };
   const rest = byData({ ...question, filters: [...filters, unblocked] }) ?? only(() => true);
   const otherwiseFit = (): NodeLoad | undefined => [...book.all()].find((load) => acceptsAll(filters, load));
@@ -104,7 +107,7 @@ function byData(question: FilterContext): VolumeFilter | undefined {
   const requirements = requirementsOf(tx, service, task);
   if (waitsForVolumes(tx, service)) {
     const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);
-    if (ambiguous) return nowhere(obstacleOf(tx, service, requirements) ?? "");
+    if (ambiguous) return nowhere({ reason: obstacleOf(tx, service, requirements) ?? "", isLasting: true });
     return onlyWithData(question, { uses, requirements });
   }
   const isBound = requirements.length > 0 && isWorthWaiting(question, requirements);
@@ -136,12 +139,12 @@ function dataFirst(question: FilterContext): VolumeFilter | undefined {
   return { ...rest, accepts, isPartial: true };
 }
 
-function nowhere(reason: string): VolumeFilter {
+function nowhere(obstacle: Obstacle): VolumeFilter {
   return {
     accepts: () => false,
-    reason: () => reason,
-    refusals: () => [{ message: reason, remedy: "" }],
-    obstacle: () => reason,
+    reason: () => obstacle.reason,
+    refusals: () => [{ message: obstacle.reason, remedy: "" }],
+    obstacle: () => obstacle,
   };
 }
 
@@ -160,7 +163,7 @@ function onlyWithData(
   };
   const isRight = (load: NodeLoad): boolean =>
     satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;
-  const obstacle = (): string | undefined => {
+  const explain = (): string | undefined => {
     const [copy] = requirements[0]?.copies ?? [];
     const home = copy === undefined ? undefined : book.get(copy.nodeId);
     const [rejection] = home === undefined ? [] : filters.flatMap((filter) => filter.refusals(home));
@@ -175,7 +178,10 @@ function onlyWithData(
     ...(requirements.length === 0 ? preferred(question, uses, isRight) : only(isRight)),
     refusals: (load) =>
       [rejectionOf(load) ?? []].flat().map((message) => ({ message, remedy: "use the node that has the data" })),
-    obstacle,
+    obstacle: () => {
+      const reason = explain();
+      return reason === undefined ? undefined : { reason, isLasting: true };
+    },
   };
 }
 

@@ -1,9 +1,9 @@
 // Recognizes a copy whose host has left the cluster and joined again, which gives the node a new ID.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { LEFT_MESSAGE } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { diskStateOf, epochOf, lineageOf } from "../../proto/model/volume/epoch.ts";
+import { hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { hostOf, isHome, withHome } from "./copies.ts";
 import { originFrom } from "./origin.ts";
@@ -38,5 +38,6 @@ function areComparable(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolea
 
 /** Whether the copy's node can never return under its ID. */
 export function hasLeft(tx: ReadTx, { nodeId }: NormalizedVolumeCopy): boolean {
-  return (tx.nodes.get(nodeId)?.status.message ?? LEFT_MESSAGE) === LEFT_MESSAGE;
+  const node = tx.nodes.get(nodeId);
+  return node === undefined || hasLeftCluster(node.status);
 }

@@ -22,6 +22,7 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
+import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { unlockAdvice } from "../../proto/model/autolock/locked.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -65,18 +66,21 @@ export function isAwaitedWriter(tx: ReadTx, task: NormalizedTask): boolean {
 }
 
 /** Explains why a task is waiting for this writer. */
-export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): string {
+export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): Obstacle {
   const host = nodeName(node);
   const mount = sharedMountOf(tx, task);
   if (!isUnattended || mount === undefined)
-    return `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
+    return {
+      reason: `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`,
+    };
   const source = mountSourceForSlot(mount, task) || mount.target;
   const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
   const state = isBehindNat(node)
     ? "may be up behind NAT although its daemon does not respond"
     : "responds although its daemon does not";
   const remedy = node.status.locked === true ? unlockAdvice(host) : `start tsswarmd on ${host}`;
-  return `${what} may still be in use on ${host}, whose host ${state}: ${remedy}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  const reason = `${what} may still be in use on ${host}, whose host ${state}: ${remedy}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  return { reason, isLasting: true };
 }
 
 /** Two tasks may overlap only if the service explicitly sets start-first. */

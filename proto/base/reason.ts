@@ -32,7 +32,38 @@ interface ErrorReasons {
 
 /** The reasons in the statuses of stored objects, each with the names of its fields. */
 interface StatusReasons {
+  /** No decision depends on it. Any reason can have the field `shown` (proto/model/note.ts). */
+  other: never;
+  /** A task cannot be placed: no node fits, or its data needs an operator. */
+  "no-suitable-node": never;
+  "volume-obstacle": never;
+  /** A task's image is being pulled, before and after the first data has arrived. */
+  pulling: never;
+  "pull-progress": never;
+  /** A task's errors. */
+  exited: never;
+  unhealthy: never;
+  "container-lost": never;
+  "closed-ports": never;
   "host-shutdown": never;
+  /** A task is in a restored backup, but no longer on its node. */
+  "ended-since-backup": never;
+  "node-left": never;
+  /** Why an update waits, has stopped or is incomplete. */
+  probation: never;
+  "canary-held": never;
+  "task-failed": "taskId";
+  "slots-skipped": never;
+  /** A user ended a move, a volume job or a deployment. */
+  cancelled: never;
+  "stack-removed": never;
+  /** The object of a deployment's step was removed meanwhile. */
+  "object-removed": never;
+  /** A volume job's failures that another attempt would only repeat. */
+  "no-space": never;
+  "volume-in-use": never;
+  /** A webhook was restored without its URL. */
+  "url-lost": never;
 }
 
 type FieldNames = ErrorReasons & StatusReasons;
@@ -62,4 +93,9 @@ export function reasonFields<C extends ReasonCode>(
   code: C,
 ): Partial<Fields<C>> | undefined {
   return reason?.code === code ? (reason.fields as Partial<Fields<C>>) : undefined;
+}
+
+/** Limits a reason that a node reports for a status. None of those needs fields, which could quote anything. */
+export function codeOnly(reason: Reason | undefined): Reason | undefined {
+  return reason && { code: /^[a-z][a-z\d-]{0,63}$/.test(reason.code) ? reason.code : "other", fields: {} };
 }

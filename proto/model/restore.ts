@@ -9,9 +9,6 @@ import { TaskState, isTerminal } from "./task/state.ts";
 export const APPLY_COMMAND = "'tsswarm system restore --apply'";
 export const STATUS_COMMAND = "'tsswarm system restore --status'";
 
-/** The status message of a task that is in the backup but no longer on its node. */
-export const GONE_MESSAGE = "the task ended after the restored backup was made";
-
 interface View {
   readonly clusters: { all(): readonly NormalizedCluster[] };
   readonly nodes: { get(id: string): NormalizedNode | undefined };

@@ -5,6 +5,8 @@
 import type { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { because } from "../../proto/base/reason.ts";
+import { isDiskFull } from "../../proto/base/disk-full.ts";
 import {
   AssignmentChange_Action,
   type AssignmentsMessage,
@@ -307,7 +309,12 @@ export class SimAgent {
 /** A routed task does not listen while it is starting. */
 function portStatus({ routeTargets }: Task, state: TaskState): Partial<TaskStatus> {
   const port = routeTargets?.targets[0]?.port;
-  if (port === undefined || state !== TaskState.STARTING) return { error: "", closedPorts: undefined };
+  if (port === undefined || state !== TaskState.STARTING) return { error: "", closedPorts: undefined, why: undefined };
   const closedPorts = { ports: [port], listeners: [] };
-  return { error: closedPortsText(closedPorts), closedPorts, container: ContainerStatus.create() };
+  return {
+    error: closedPortsText(closedPorts),
+    closedPorts,
+    why: because("closed-ports"),
+    container: ContainerStatus.create(),
+  };
 }

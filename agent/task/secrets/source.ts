@@ -4,6 +4,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
+import type { ReportProgress } from "../../../proto/model/task/status.ts";
 import type { ReadTaskFiles } from "../../exec/executor.ts";
 
 const RETRY_MS = 500;
@@ -24,9 +25,10 @@ export class FileSource {
    * Throws FailedPrecondition if the content is missing. Other errors are retried: a task that is denied access is
    * about to be stopped, which aborts this call.
    */
-  fetch(taskId: string, report: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
+  fetch(taskId: string, report: ReportProgress, signal: AbortSignal): Promise<readonly FileVersion[]> {
     const retryIf = (error: unknown): boolean => !isSwarmError(error, "FailedPrecondition");
-    const onRetry = (error: unknown): void => report(`waiting for its secrets and configs: ${errorText(error)}`);
+    const onRetry = (error: unknown): void =>
+      report({ message: `waiting for its secrets and configs: ${errorText(error)}` });
     return retry({ clock: this.#clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => {
       if (this.#read === undefined) throw new SwarmError("Unavailable", "no manager is reachable");
       return allOf(this.#read(taskId, signal));

@@ -10,6 +10,7 @@ import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import type { ReportProgress } from "../../../proto/model/task/status.ts";
 import type { ContainerRequest } from "../../container/request.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import type { TaskDeps } from "../deps.ts";
@@ -23,7 +24,7 @@ const TASKS_MAX = 16;
 
 interface Making<T> {
   readonly make: (request: ContainerRequest) => Promise<T>;
-  readonly report: (message: string) => void;
+  readonly report: ReportProgress;
 }
 
 export class TaskFiles {

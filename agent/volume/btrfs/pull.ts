@@ -1,6 +1,7 @@
 // Pulls one snapshot from the home, into this node's replica or into a staged copy.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
 import { isSpare } from "../copy-rules.ts";
@@ -125,14 +126,15 @@ function isSpareOf(record: VolumeRecord, lineage: string): boolean {
 /** Returns the copy if it may take the home's data. */
 function checkTarget({ epoch, hello, run }: Transfer, { running, volume }: LockedVolume): StoredVolume {
   const name = run.job.volume;
-  const refuse = (reason: string): SwarmError =>
-    new SwarmError("FailedPrecondition", `cannot receive volume ${name}: ${reason}`);
+  const refuse = (text: string, reason?: Reason): SwarmError =>
+    new SwarmError("FailedPrecondition", `cannot receive volume ${name}: ${text}`, { reason });
   if (volume === undefined) throw refuse("it was removed from this node");
   const copy = copyOf(volume.record);
   if (kindOf(volume.record) !== "sized" || copy.lineage !== hello.lineage)
     throw refuse(`this node has an unrelated volume of that name; remove it there with "tsswarm volume rm ${name}"`);
   if (!isSpare(volume.record)) throw refuse("the copy on this node has not been retired");
   if (Math.max(copy.epoch, copy.newerEpoch ?? 0) > epoch) throw refuse(`this node knows a newer epoch than ${epoch}`);
-  if (running.length > 0) throw refuse(`its outdated copy is in use by ${running.join(", ")}; stop that container`);
+  if (running.length > 0)
+    throw refuse(`its outdated copy is in use by ${running.join(", ")}; stop that container`, because("volume-in-use"));
   return volume;
 }

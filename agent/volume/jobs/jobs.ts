@@ -7,6 +7,8 @@ import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { because } from "../../../proto/base/reason.ts";
+import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
@@ -121,7 +123,8 @@ export class VolumeJobs {
       if (error instanceof AssertionError) throw error;
       const about = { volume: job.volume, work: job.work?.$case ?? "", error: errorText(error) };
       if (!signal.aborted) this.#options.logger.warn("a volume job failed", about);
-      update({ state: FAILED, error: about.error, repositoryTrouble: repositoryTroubleOf(error) });
+      const why = isDiskFull(error) ? because("no-space") : isSwarmError(error) ? error.reason : undefined;
+      update({ state: FAILED, error: about.error, why, repositoryTrouble: repositoryTroubleOf(error) });
     } finally {
       scope.abort(new SwarmError("Cancelled", "the volume job has ended"));
       scope.release();

@@ -6,6 +6,7 @@ import { syncFileSystem } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeCopies, VolumeStaging } from "../types.ts";
 import { type CopyTarget, checkExit, ranOutOfSpace, startReceiver } from "./command.ts";
@@ -54,7 +55,7 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     throw new SwarmError(
       "ResourceExhausted",
       `the target node's disk filled up while it received volume ${name}; free some space there, or choose another node`,
-      { cause: error },
+      { cause: error, reason: because("no-space") },
     );
   }
   // Syncing after every pass leaves little for the final one.

@@ -11,10 +11,10 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../../proto/model/objects.ts";
-import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { imageWithDigest, shortImageName } from "../../../proto/model/image/service-image.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isPulling } from "../../../proto/model/task/status.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";

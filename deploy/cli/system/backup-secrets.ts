@@ -2,13 +2,14 @@
 // backup omits.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { isReason } from "../../../proto/base/reason.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import type { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
-import { URL_LOST } from "../../../proto/model/monitoring/webhook.ts";
+import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
@@ -64,8 +65,9 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
 }
 
 export async function warnOfEmptySecrets(context: Context): Promise<void> {
-  for (const { error, origin } of await webhooksOf(context))
-    if (error === URL_LOST) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
+  for (const { error, origin, why } of await webhooksOf(context))
+    if (isReason(why ?? olderStatusReason("webhook", error), "url-lost"))
+      warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
   for (const { error } of await destinationsOf(context)) if (error !== "") warn(context, `WARNING: ${error}.`);
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;

@@ -99,7 +99,7 @@ function healthOf({ members, pathReports, store }: ReadDeps): PathHealth {
 
 function withHealth(node: NormalizedNode, { cutOff }: PathHealth): NormalizedNode {
   const message = cutOff.get(node.id);
-  return message === undefined ? node : { ...node, status: { ...node.status, message } };
+  return message === undefined ? node : { ...node, status: { ...node.status, message, why: undefined } };
 }
 
 /** Finds a node by ID, ID prefix, hostname or assigned name. */

@@ -6,6 +6,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { FIXED_COUNT_HINT, withReplicaCount, withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { asMessage } from "../../../proto/model/note.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkVersion } from "../versions.ts";
@@ -31,7 +32,11 @@ export function trialStatus(
   atMs: number,
 ): UpdateStatus | undefined {
   if (spec.autoscale === undefined || replicasOf(service.spec) !== 0) return undefined;
-  return UpdateStatus.create({ state: UpdateStatus_State.UPDATING, startedAtMs: atMs, message: "update in progress" });
+  return UpdateStatus.create({
+    state: UpdateStatus_State.UPDATING,
+    startedAtMs: atMs,
+    ...asMessage("update in progress"),
+  });
 }
 
 /**

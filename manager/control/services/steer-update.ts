@@ -10,6 +10,7 @@ import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/s
 import { isOnProbation } from "../../../proto/model/service/update-waits.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
+import { asMessage } from "../../../proto/model/note.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type ServiceDeps, findService } from "./services.ts";
 import { invalidField } from "../validate/fields.ts";
@@ -41,9 +42,10 @@ export function resumed(status: UpdateStatus): UpdateStatus {
   return {
     ...status,
     state: back ? UpdateStatus_State.ROLLBACK_STARTED : UpdateStatus_State.UPDATING,
-    message: back ? "rollback in progress" : "update in progress",
+    ...asMessage(back ? "rollback in progress" : "update in progress"),
     failedSlots: [],
     reason: "",
+    whyStopped: undefined,
     forgivenSlots: [...status.forgivenSlots, ...status.failedSlots],
   };
 }
@@ -53,7 +55,7 @@ export function promoted(status: UpdateStatus, how: string): UpdateStatus {
   const released = { ...(isPaused(status) ? resumed(status) : status), canary: 0 };
   const canary = pendingCanary(status);
   if (canary === undefined) return released;
-  return { ...released, message: "update in progress", trafficCanary: { ...canary, verdict: `promoted ${how}` } };
+  return { ...released, ...asMessage("update in progress"), trafficCanary: { ...canary, verdict: `promoted ${how}` } };
 }
 
 function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
@@ -85,7 +87,7 @@ function paused(status: UpdateStatus): UpdateStatus {
   return {
     ...status,
     state: back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED,
-    message: `${back ? "rollback" : "update"} paused by hand`,
+    ...asMessage(`${back ? "rollback" : "update"} paused by hand`),
   };
 }
 

@@ -12,6 +12,7 @@ import { modeOf, replicasOf } from "../../../proto/model/service/mode.ts";
 import { isRollback, isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
+import { asMessage } from "../../../proto/model/note.ts";
 import { singleWriterMounts, unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -51,7 +52,7 @@ export function withTrafficCanary(service: NormalizedService, canary: TrafficCan
   const updateStatus = UpdateStatus.create({
     state: UpdateStatus_State.UPDATING,
     startedAtMs: atMs,
-    message: canaryProgressText(canary),
+    ...asMessage(canaryProgressText(canary)),
     canary: Math.max(1, canaryTaskCount(service, canary)),
     trafficCanary: canary,
   });

@@ -18,6 +18,7 @@ import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/s
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
+import { asMessage } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -275,7 +276,7 @@ function rollbackStatus(
   // The canary's tasks must not get a larger share while they are being removed.
   const isToBaseline = sameButPlacement(spec.task, (workingSpecOf(service) ?? service.spec).task);
   const trafficCanary = isToBaseline ? pendingCanary(service.updateStatus) : undefined;
-  return UpdateStatus.create({ state, startedAtMs: atMs, message: "manually requested rollback", trafficCanary });
+  return UpdateStatus.create({ state, startedAtMs: atMs, ...asMessage("manually requested rollback"), trafficCanary });
 }
 
 function canaryStatus(canary: number): UpdateStatus | undefined {

@@ -9,6 +9,7 @@ import {
   hasEnded,
   withMeta,
 } from "../../../proto/model/service/stack.ts";
+import { type Note, asMessage } from "../../../proto/model/note.ts";
 import { movingEntries } from "../../routing/moving-routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
@@ -51,9 +52,15 @@ export function withDeploymentState(
   return { ...deployment, state, deadlineAtMs: now + Math.max(leastMs, deployment.timeoutMs) };
 }
 
-export function failedDeployment(deployment: NormalizedDeployment, reason: string, now: UnixMs): NormalizedDeployment {
+export function failedDeployment(deployment: NormalizedDeployment, reason: Note, now: UnixMs): NormalizedDeployment {
   const state = deployment.noRollback ? DeploymentState.FAILED : DeploymentState.ROLLING_BACK;
-  return { ...withDeploymentState(deployment, state, now), reason };
+  return withDeploymentState(withFailure(deployment, reason), state, now);
+}
+
+/** Ends the deployment without a rollback. */
+export function withFailure(deployment: NormalizedDeployment, reason: Note): NormalizedDeployment {
+  const { message, why } = asMessage(reason);
+  return { ...deployment, state: DeploymentState.FAILED, reason: message, why };
 }
 
 /**

@@ -3,6 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 import {
   type DeployStackRequest,
   type DeployStackResponse,
@@ -15,8 +16,9 @@ import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { routedDrainMs } from "../../../proto/model/routes/drain.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
-import { Action, CANCELLED_BY, DeploymentState, IS_REMOVING, hasEnded } from "../../../proto/model/service/stack.ts";
+import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
+import { coded } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
@@ -28,7 +30,7 @@ import { checkedCredentials } from "../services/credentials.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
-import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep } from "./deployments.ts";
+import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "./deployments.ts";
 import { Draft } from "./draft.ts";
 import { membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
@@ -91,7 +93,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))
-        tx.deployments.update({ ...other, state: DeploymentState.FAILED, reason: author + IS_REMOVING });
+        tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
       else if (members.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
@@ -107,7 +109,7 @@ export async function cancelDeployment(
 ): Promise<Deployment> {
   await deps.store.update((tx) => {
     const deployment = deploymentOf(tx, request);
-    const reason = CANCELLED_BY + authorOf(tx, context, deps.leaderId);
+    const reason = coded(because("cancelled"), `cancelled by ${authorOf(tx, context, deps.leaderId)}`);
     if (deployment?.state === DeploymentState.DEPLOYING)
       tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
     else if (deployment?.state === DeploymentState.ROLLING_BACK)

@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { JobStatus, Service } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import {
@@ -80,7 +81,8 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
 
 function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService {
   const service = liveService(view, objectId);
-  if (service === undefined) throw new SwarmError("NotFound", "it was removed during the deploy");
+  if (service === undefined)
+    throw new SwarmError("NotFound", "it was removed during the deploy", { reason: because("object-removed") });
   return service;
 }
 

@@ -9,8 +9,8 @@ import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import type { CancelVolumeOperationRequest, CancelVolumeOperationResponse } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { CANCELLED_ERROR } from "../../../proto/model/volume/move.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import { CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { createJob } from "../../volumes/jobs.ts";
@@ -79,7 +79,7 @@ function abortGrowth({ admitGrowth, random }: CancelDeps, tx: WriteTx, home: Nor
   admitGrowth?.(tx, home);
   const job = pendingGrowthOf(tx, home);
   if (job === undefined || !mayGrow(job, home)) return;
-  const failed = { state: VolumeJobStatus_State.FAILED, error: CANCELLED_ERROR, changedAtMs: tx.atMs };
+  const failed = { state: VolumeJobStatus_State.FAILED, ...CANCELLED, changedAtMs: tx.atMs };
   tx.volumeJobs.update({ ...job, status: { ...job.status, ...failed } });
   const earlier = sizeCheckOf(tx, home);
   if (earlier !== undefined) tx.volumeJobs.remove(earlier.id);

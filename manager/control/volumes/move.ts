@@ -15,7 +15,7 @@ import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { GROUP_MOVES, VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
-import { CANCELLED_ERROR, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
+import { isMoveActive, volumesText, CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { Store } from "../../store/store.ts";
@@ -108,7 +108,7 @@ export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest):
     throw preconditionError(
       `volume ${name} is already on ${move.targetHostname}: when its tasks run, move it back with "tsswarm volume move ${name} ${move.sourceHostname}"`,
     );
-  const cancelled = failMove(tx, move, { error: CANCELLED_ERROR, now: tx.atMs });
+  const cancelled = failMove(tx, move, { ...CANCELLED, now: tx.atMs });
   tx.volumeMoves.update(cancelled);
   return cancelled;
 }

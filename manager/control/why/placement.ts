@@ -25,7 +25,7 @@ export function whyNotPlaced(
   const ofVolumes = volumeFilter({ tx: view, book, task, filters });
   const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
   // A volume obstacle includes its own remedies. Remedies for other nodes would move the task away from its data.
-  const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle();
+  const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle()?.reason;
   return obstacle === undefined ? { verdicts, remedies } : { reason: obstacle, verdicts, remedies: [] };
 }
 

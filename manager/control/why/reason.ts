@@ -6,10 +6,10 @@ import { printDuration } from "../../../proto/base/units.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { isPulling } from "../../../proto/model/task/pulling.ts";
 import { APPLY_COMMAND } from "../../../proto/model/restore.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isPulling } from "../../../proto/model/task/status.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { predecessorOf } from "../../placement/standby.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -48,7 +48,7 @@ function waitsFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   const move = service === undefined || !isPlaceholder(task) ? undefined : moveAwaitedBy(view, service, task);
   if (move !== undefined) return `${waitingForMove(move)}; it only fetches the image and reserves resources there`;
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
-  if (writer !== undefined) return waitingFor(view, writer);
+  if (writer !== undefined) return waitingFor(view, writer).reason;
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)
     return `it is prepared, and the previous task ${predecessor.id} stops when the update reaches it`;

@@ -3,13 +3,14 @@
 
 import { overlaps, parseIpRange } from "../../../proto/base/ip.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { NodeEntry, VirtualAddress } from "../../../proto/gen/networks.ts";
 import { Cluster, type NetworkAttachment, Node, Service, Task, TaskVolumes } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
-import { GONE_MESSAGE, restoreHoldOf, writesLocalVolume } from "../../../proto/model/restore.ts";
+import { restoreHoldOf, writesLocalVolume } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withStatus } from "../../../proto/model/task/times.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
@@ -42,9 +43,11 @@ export function restoreReportWrites(
         ),
         taskStatus(nodeId, { taskId: task.id, status }),
       ];
-    const message =
-      task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its node was restored from a backup";
-    return [(tx) => taskOrphaned(task.id, { nowMs: tx.atMs, message })(tx)];
+    const outcome =
+      task.nodeId === nodeId && nodeId !== hold.nodeId
+        ? { message: "the task ended after the restored backup was made", why: because("ended-since-backup") }
+        : { message: "its node was restored from a backup" };
+    return [(tx) => taskOrphaned(task.id, { nowMs: tx.atMs, ...outcome })(tx)];
   });
   const kept = [...reported.values()]
     .map(normalizeTask)

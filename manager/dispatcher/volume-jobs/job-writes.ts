@@ -60,7 +60,8 @@ function failOrphan(jobId: string): Write {
     const job = tx.volumeJobs.get(jobId);
     const nodeId = job && removedNodeOf(tx, job);
     if (job === undefined || nodeId === undefined) return 0;
-    return putStatus(tx, job, { ...job.status, state: FAILED, error: `node ${nodeId} was removed from the cluster` });
+    const error = `node ${nodeId} was removed from the cluster`;
+    return putStatus(tx, job, { ...job.status, state: FAILED, error, why: undefined });
   };
 }
 

@@ -3,7 +3,7 @@
 import { never } from "../../../proto/base/assert.ts";
 import { type TrafficCanary, UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { BECAUSE_CANARY } from "../../../proto/model/routes/canary-text.ts";
+import { compose, asMessage } from "../../../proto/model/note.ts";
 import { type RollbackFacts, type Verdict, paused, rolledBack } from "../update/status.ts";
 import { type Observation, judge } from "./judge.ts";
 
@@ -18,15 +18,15 @@ export function afterObservation(
     case "wait":
       return { kind: "goOn", service };
     case "rollBack":
-      return rolledBack(service, `${BECAUSE_CANARY} ${judgement.reason}`, facts);
+      return rolledBack(service, compose(`because its canary ${judgement.reason}`), facts);
     case "pause": {
       const choices = `continue with "service promote ${name}", observe again with "service resume ${name}", or revert with "service rollback ${name}"`;
-      return { kind: "stop", service: paused(service, `${BECAUSE_CANARY} ${judgement.reason}; ${choices}`) };
+      return { kind: "stop", service: paused(service, compose(`because its canary ${judgement.reason}; ${choices}`)) };
     }
     case "promote": {
       const trafficCanary = { ...canary, verdict: `promoted: it ${judgement.reason}` };
       const status = service.updateStatus ?? UpdateStatus.create();
-      const updateStatus = { ...status, canary: 0, message: "update in progress", trafficCanary };
+      const updateStatus = { ...status, canary: 0, ...asMessage("update in progress"), trafficCanary };
       // Storing the status causes another step, which starts the rolling update.
       return { kind: "stop", service: { ...service, updateStatus } };
     }

@@ -6,6 +6,7 @@ import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
+import { quoted } from "../../../proto/model/note.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { type Growth, growthErrorOf, growthsOf } from "../../volumes/replicas/growth.ts";
@@ -34,11 +35,11 @@ export function afterFailedGrowth(
     const hasRun = tx.tasks
       .byService(service.id)
       .some((task) => task.specVersion === service.specVersion && hasStarted(task));
-    const { kind, service: back } = rolledBack(service, reason, facts);
+    const { kind, service: back } = rolledBack(service, quoted(reason), facts);
     // Going further back than the previous version could start a service that was scaled to 0.
     const isLastChange = service.workingSpec === undefined && !isRollback(service.updateStatus);
     if (kind === "rollBack" && !hasRun && isLastChange && growthsOf(tx, back).length === 0) return back;
-    return paused(withoutGrowth(service, growth), reason);
+    return paused(withoutGrowth(service, growth), quoted(reason));
   }
   return undefined;
 }

@@ -7,6 +7,7 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { currentPlan, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
+import { quoted } from "../../../proto/model/note.ts";
 import { pendingReturnOf } from "../../placement/move-pause.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { paused, withUpdateStarted } from "./status.ts";
@@ -28,7 +29,6 @@ export function afterFailedMove(
   const deadline = Math.max(sinceMs, service.meta.updatedAtMs) + currentPlan(begun).progressDeadlineMs;
   if (now < deadline) return deadline === Infinity ? { service } : { service, deadline };
   const cause = task.status.error === "" ? "" : `: ${task.status.error}`;
-  return {
-    service: paused(begun, `because ${taskName(task)} has not run since the move of its volume failed${cause}`),
-  };
+  const reason = quoted(`because ${taskName(task)} has not run since the move of its volume failed${cause}`);
+  return { service: paused(begun, reason) };
 }

@@ -4,22 +4,22 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { printDuration } from "../../../proto/base/units.ts";
-import { isStoppedByHost } from "../../../proto/model/task/host-shutdown.ts";
-import { isContainerLost } from "../../../proto/model/task/lost-container.ts";
+import { because } from "../../../proto/base/reason.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
-import { isPullProgressing } from "../../../proto/model/task/pulling.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isPullProgressing, isStoppedByHost, isContainerLost, errorOfTask } from "../../../proto/model/task/status.ts";
 import { UPDATE_CAUSE, type UpdatePlan, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import type { PortDeadline } from "../../../proto/model/routes/port-deadline.ts";
+import { type Note, compose, quoted, coded } from "../../../proto/model/note.ts";
 import type { Slot } from "../slots.ts";
 
 export interface Failure {
   readonly slot: Slot;
   readonly atMs: UnixMs;
   /** Appended to "update paused" or "update rolled back". */
-  readonly reason: string;
+  readonly reason: Note;
 }
 
 /** States of a task that exited on its own, rather than being stopped or lost with its node. */
@@ -94,8 +94,9 @@ function endedTooSoon(task: NormalizedTask, monitorMs: number): boolean {
 }
 
 /** Docker's message, followed by the task's error. */
-function endedReason({ id, status }: NormalizedTask): string {
-  return `due to failure or early termination of task ${id}${status.error === "" ? "" : `: ${status.error}`}`;
+function endedReason({ id, status }: NormalizedTask): Note {
+  const cause = status.error === "" ? "" : compose(": ", errorOfTask(status));
+  return coded(because("task-failed", { taskId: id }), `due to failure or early termination of task ${id}`, cause);
 }
 
 function isStuck(task: NormalizedTask): boolean {
@@ -107,10 +108,12 @@ export function progressAt({ meta, status }: NormalizedTask): UnixMs {
   return isPullProgressing(status) ? meta.updatedAtMs : meta.createdAtMs;
 }
 
-function stuckReason(task: NormalizedTask, waitedMs: number): string {
+function stuckReason(task: NormalizedTask, waitedMs: number): Note {
   const { error, message, state } = task.status;
   const time = printDuration(waitedMs);
   const title = `because task ${taskName(task)} (${task.id}) is not running`;
-  if (isPullProgressing(task.status)) return `${title} and has made no progress for ${time}: it is ${message}`;
-  return `${title} ${time} after it was created: ${error === "" ? `it is still ${taskStateName(state)}` : error}`;
+  if (isPullProgressing(task.status))
+    return compose(`${title} and has made no progress for ${time}: `, quoted(`it is ${message}`));
+  const cause = error === "" ? `it is still ${taskStateName(state)}` : errorOfTask(task.status);
+  return compose(`${title} ${time} after it was created: `, cause);
 }

@@ -9,16 +9,17 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { canaryProgressText } from "../../../proto/model/routes/canary-text.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import {
-  AFTER_CANARY,
-  EXCEPT_FOR,
   isRollback,
   isUpdateInProgress,
   probationSummary,
+  stopNote,
 } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
+import { because } from "../../../proto/base/reason.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
+import { type Note, compose, quoted, coded, asMessage } from "../../../proto/model/note.ts";
 import { slotLabel } from "./failure.ts";
 import type { UpdateView } from "./view.ts";
 
@@ -41,7 +42,7 @@ export function withUpdateStarted(service: NormalizedService, now: UnixMs): Norm
     ...UpdateStatus.create(),
     state: UpdateStatus_State.UPDATING,
     startedAtMs: now,
-    message: "update in progress",
+    ...asMessage("update in progress"),
     forgivenSlots: [...forgivenSlots, ...failedSlots],
     canary,
   });
@@ -84,8 +85,8 @@ function withExcused(service: NormalizedService, { excused }: UpdateView): Norma
 export function withCanaryHeld(service: NormalizedService): NormalizedService {
   const { canary = 0 } = service.updateStatus ?? {};
   const { name } = service.spec;
-  const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
-  return paused(service, reason);
+  const reason = `after its canary of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
+  return paused(service, coded(because("canary-held"), reason));
 }
 
 export function withUpdateCompleted(
@@ -97,12 +98,14 @@ export function withUpdateCompleted(
   if (!isUpdateInProgress(status)) return service;
   const back = isRollback(status);
   const except =
-    waiting.length === 0 ? "" : ` ${EXCEPT_FOR} ${shortList(waiting, NAMES_MAX)}, which cannot be updated now`;
+    waiting.length === 0
+      ? ""
+      : coded(because("slots-skipped"), ` except for ${shortList(waiting, NAMES_MAX)}, which cannot be updated now`);
   const updateStatus = {
     ...status,
     state: back ? UpdateStatus_State.ROLLBACK_COMPLETED : UpdateStatus_State.COMPLETED,
     completedAtMs: now,
-    message: `${back ? "rollback" : "update"} completed${except}`,
+    ...asMessage(`${back ? "rollback" : "update"} completed`, except),
     canary: 0,
   };
   const failed = new Set([...status.failedSlots, ...status.forgivenSlots]);
@@ -117,36 +120,41 @@ export function withUpdateCompleted(
 }
 
 /** Adds the reason for a wait to the status message. Otherwise a rollback has the message that gives its cause. */
-export function withUpdateProgress(service: NormalizedService, trouble: string): NormalizedService {
+export function withUpdateProgress(service: NormalizedService, trouble: Note | undefined): NormalizedService {
   const { updateStatus: status } = service;
   const back = isRollback(status);
-  if (!isUpdateInProgress(status) || (back && trouble === "" && probationSummary(status) === "")) return service;
+  if (!isUpdateInProgress(status) || (back && trouble === undefined && probationSummary(status) === "")) return service;
   const title = back ? "rollback in progress" : "update in progress";
   const canary = pendingCanary(status);
-  const usual = back ? status.reason || title : canary === undefined ? title : canaryProgressText(canary);
-  const message = trouble === "" ? usual : `${title}: ${trouble}`;
-  return message === status.message ? service : withStatus(service, { ...status, message });
+  const plain = back || canary === undefined ? title : canaryProgressText(canary);
+  const usual = back && status.reason !== "" ? stopNote(status) : plain;
+  const next = trouble === undefined ? asMessage(usual) : asMessage(`${title}: `, trouble);
+  return next.message === status.message ? service : withStatus(service, { ...status, ...next });
 }
 
-export function paused(service: NormalizedService, reason: string): NormalizedService {
+export function paused(service: NormalizedService, reason: Note): NormalizedService {
   const status = service.updateStatus ?? UpdateStatus.create();
   const back = isRollback(status);
-  const message = `${back ? "rollback" : "update"} paused ${reason}`;
+  const { message, why } = asMessage(`${back ? "rollback" : "update"} paused `, reason);
   const state = back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED;
-  return withStatus(service, { ...status, state, message, reason: message });
+  return withStatus(service, { ...status, state, message, why, reason: message, whyStopped: why });
 }
 
 /**
  * Pauses instead if a rollback is impossible. Afterwards there is no previous spec, so another rollback must name a
  * revision.
  */
-export function rolledBack(service: NormalizedService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
+export function rolledBack(service: NormalizedService, reason: Note, { now, whyNoRollback }: RollbackFacts): Verdict {
   const spec = workingSpecOf(service);
-  const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
+  const stop = (obstacle: string | Note): Verdict => ({
+    kind: "stop",
+    service: paused(service, compose(reason, "; ", obstacle)),
+  });
   if (spec === undefined) return stop("there is no previous spec to roll back to");
   const rejection = whyNoRollback(spec);
-  if (rejection !== undefined) return stop(`it cannot be rolled back: ${rejection}`);
-  const message = `update rolled back ${reason}`;
+  if (rejection !== undefined) return stop(compose("it cannot be rolled back: ", quoted(rejection)));
+  const { message, why } = asMessage("update rolled back ", reason);
+  const texts = { message, why, reason: message, whyStopped: why };
   const state = UpdateStatus_State.ROLLBACK_STARTED;
   const trafficCanary = pendingCanary(service.updateStatus);
   return {
@@ -157,7 +165,7 @@ export function rolledBack(service: NormalizedService, reason: string, { now, wh
       previousSpec: undefined,
       workingSpec: undefined,
       specVersion: service.specVersion + 1,
-      updateStatus: UpdateStatus.create({ state, startedAtMs: now, message, reason: message, trafficCanary }),
+      updateStatus: UpdateStatus.create({ state, startedAtMs: now, ...texts, trafficCanary }),
     },
   };
 }

@@ -2,13 +2,15 @@
 // reads the store, so a new leader reaches the same result.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { because } from "../../../proto/base/reason.ts";
+import { printDuration } from "../../../proto/base/units.ts";
 import { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
-import { type UpdatePlan, currentPlan, isRollback, probationText } from "../../../proto/model/service/update-plan.ts";
+import { type UpdatePlan, currentPlan, isRollback } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { exclusiveMounts, isPerSlot } from "../../../proto/model/volume/storage.ts";
@@ -19,7 +21,9 @@ import type { ReadTx } from "../../store/tx.ts";
 import { blockedSlots, isOnUnavailableNode, isOnFullDisk } from "./blocked-slots.ts";
 import { isReverting } from "../new-task.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
+import { errorOfTask } from "../../../proto/model/task/status.ts";
 import { PortDeadline } from "../../../proto/model/routes/port-deadline.ts";
+import { type Note, compose, coded } from "../../../proto/model/note.ts";
 import { type Slot, wasAssigned } from "../slots.ts";
 import { type Failure, earlyExitOf, failureOf, slotLabel, wrongPortOf } from "./failure.ts";
 import { hasServingTask, probationOf } from "./probation.ts";
@@ -49,8 +53,8 @@ export interface UpdateView {
   readonly isSettled: boolean;
   /** When this view changes by the passage of time alone, or null if never. */
   readonly wake: UnixMs | null;
-  /** Why the update is waiting or, except in a rollback, why a new task is not running yet. Otherwise empty. */
-  readonly trouble: string;
+  /** Why the update is waiting or, except in a rollback, why a new task is not running yet. */
+  readonly trouble: Note | undefined;
 }
 
 export function updateViewOf(
@@ -74,7 +78,7 @@ export function updateViewOf(
   const waits: (UnixMs | null)[] = [...leaving];
   let busy = leaving.length;
   let isSettled = leaving.length === 0;
-  let trouble = "";
+  let trouble: Note | undefined;
   const blocked = blockedSlots(tx, canary > 0 ? [] : slots, hasStandbys);
   const probation = probationOf(tx, service, { now, unblockedSlots: () => slots.filter((slot) => !blocked.has(slot)) });
   const isSpared = (slot: Slot): boolean =>
@@ -116,7 +120,7 @@ export function updateViewOf(
     if (blocked.has(slot)) continue;
     if (stage.isBusy) busy += 1;
     if (stage.isWatched) isSettled = false;
-    if (stage.isBusy && trouble === "" && !isRollback(service.updateStatus)) trouble = troubleOf(slot.current);
+    if (stage.isBusy && !isRollback(service.updateStatus)) trouble ??= troubleOf(slot.current);
   }
   // A traffic canary takes the highest slots and never the lowest, so that scaling down leaves a baseline.
   if (pendingCanary(service.updateStatus) !== undefined)
@@ -130,7 +134,7 @@ export function updateViewOf(
   const spared = new Set(view.outdated.filter(hasServingTask).slice(probation.room));
   const replaceable = view.outdated.filter((slot) => !spared.has(slot));
   const wantsMore = canary === 0 || (view.fresh.length < canary && pendingCanary(service.updateStatus) === undefined);
-  if (spared.size > 0 && probation.room === 0 && busy === 0 && wantsMore) trouble = probationText(plan);
+  if (spared.size > 0 && probation.room === 0 && busy === 0 && wantsMore) trouble = probationNote(plan);
   return { ...view, replaceable, plan, slots, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
@@ -157,6 +161,12 @@ function updatePriority(tx: ReadTx, { current }: Slot, service: NormalizedServic
   return !wasAssigned(current) || isOnUnavailableNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
 }
 
-function troubleOf(task: NormalizedTask): string {
-  return task.status.error === "" ? "" : `${taskName(task)} is not running yet: ${task.status.error}`;
+function probationNote({ monitorMs }: UpdatePlan): Note {
+  const time = printDuration(monitorMs);
+  return coded(because("probation"), `the remaining tasks are replaced once a new one has run for ${time}`);
+}
+
+function troubleOf(task: NormalizedTask): Note | undefined {
+  if (task.status.error === "") return undefined;
+  return compose(`${taskName(task)} is not running yet: `, errorOfTask(task.status));
 }

@@ -2,14 +2,18 @@
 // attributes that are not listed here are for admins.
 
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
+import { TaskStatus } from "../../../proto/gen/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { progressText, taskError } from "./text.ts";
+import { olderShownText, olderShownError } from "../../../proto/model/older-reasons.ts";
+import { taskError } from "./text.ts";
 
-type Event = Pick<ClusterEvent, "type" | "action" | "attributes"> & { readonly scope?: "local" | "swarm" };
+type Event = Pick<ClusterEvent, "type" | "action" | "attributes" | "shownReason"> & {
+  readonly scope?: "local" | "swarm";
+};
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
 
@@ -41,12 +45,13 @@ export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E
   return { ...event, attributes: reason === undefined ? shown : { ...shown, reason: visibleReason(event, reason) } };
 }
 
-function visibleReason({ action, type }: Event, reason: string): string {
+function visibleReason({ action, shownReason, type }: Event, reason: string): string {
   // Managers write these from names and numbers alone.
   if (type === "node" || type === "autoscale" || action === "volume_warning") return reason;
-  if (type !== "task") return progressText(reason);
+  if (type !== "task") return shownReason ?? olderShownText(reason);
   const state = Object.values(TaskState).find((each) => taskStateName(each) === action);
-  return taskError(reason, state === undefined ? undefined : { state, message: "" });
+  const error = { text: reason, shown: shownReason ?? olderShownError(reason) };
+  return taskError(error, state === undefined ? undefined : TaskStatus.create({ state }));
 }
 
 function only(attributes: Event["attributes"], isShown: (key: string) => boolean): Event["attributes"] {

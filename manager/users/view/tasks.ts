@@ -1,7 +1,8 @@
 // What viewers see of services and tasks.
 
 import type { VirtualAddress } from "../../../proto/gen/networks.ts";
-import { isPulling } from "../../../proto/model/task/status.ts";
+import { isPulling, errorOfTask } from "../../../proto/model/task/status.ts";
+import { noteOf } from "../../../proto/model/note.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
@@ -23,7 +24,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
       ["state", "startedAtMs", "completedAtMs", "failedSlots", "forgivenSlots", "canary"],
       {
         message: progressText,
-        reason: progressText,
+        reason: (reason, { whyStopped }) => noteOf(reason, whyStopped).shown,
         why: reasonMask,
         whyStopped: reasonMask,
         trafficCanary: maskOf<Objects.TrafficCanary>()(["share", "durationMs", "tasks", "verdict"], {}),
@@ -47,7 +48,7 @@ export const revision: Mask<Objects.Revision> = maskOf<Objects.Revision>()(
 
 const status = maskOf<Objects.TaskStatus>()(["state", "atMs"], {
   message: (message, whole) => (isPulling(whole) ? message : withoutCause(message)),
-  error: taskError,
+  error: (_, whole) => taskError(errorOfTask(whole), whole),
   why: reasonMask,
   closedPorts,
   container: maskOf<Objects.ContainerStatus>()(

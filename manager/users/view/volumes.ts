@@ -20,10 +20,10 @@ import { KEEP_RULES } from "../../../proto/model/volume/backup-schedule.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { forDeployer } from "../../volumes/backups/runs.ts";
-import { type Mask, each, maskOf } from "./mask.ts";
+import { type Mask, each, maskOf, hiddenText } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { backupSchedule } from "./specs.ts";
-import { progressText, reasonMask } from "./text.ts";
+import { reasonMask } from "./text.ts";
 
 export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
   [
@@ -31,7 +31,7 @@ export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
     ...(["phase", "phaseAtMs", "drain", "triedNodeIds", "startedAtMs", "stoppedAtMs", "committed"] as const),
     ...(["epochs", "jobIds", "rounds", "retries"] as const),
   ],
-  { meta, error: progressText, waiting: progressText, why: reasonMask },
+  { meta, error: hiddenText, waiting: hiddenText, why: reasonMask },
 );
 
 export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
@@ -46,7 +46,7 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
     status: maskOf<Jobs.VolumeJobStatus>()(
       ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],
       {
-        error: progressText,
+        error: hiddenText,
         why: reasonMask,
         warnings: () => [],
       },
@@ -73,8 +73,8 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
   ],
   {
     meta,
-    error: progressText,
-    cleanupError: progressText,
+    error: hiddenText,
+    cleanupError: hiddenText,
     missingImages: each(maskOf<MissingImage>()(["digest", "name", "backupId"], {})),
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
@@ -90,7 +90,7 @@ export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
     ...(["id", "volume", "nodeId", "hostname", "destinationName", "snapshotId", "overwrite", "services"] as const),
     ...(["phase", "phaseAtMs", "epoch", "stop", "groupId"] as const),
   ],
-  { meta, error: progressText, warnings: () => [], needs: () => [] },
+  { meta, error: hiddenText, warnings: () => [], needs: () => [] },
 );
 
 /** A deployer sees the errors of their own services' backups. */

@@ -20,6 +20,7 @@ import { reservationFailure } from "./restore-reservations.ts";
 import { type RestoreStep, abandonedCopy, isLost, jobOf } from "./restores.ts";
 
 const INSTALL_MS = 5 * 60_000;
+export const FELL_SILENT = "stopped responding";
 /** How long the report of an installed copy is waited for. */
 const REPORT_MS = 20_000;
 
@@ -90,7 +91,7 @@ function awaitNode(tx: WriteTx, { now, restore }: Installation, nodeError: strin
   const isSilent = isLost(tx, nodeId) || now >= phaseAtMs + INSTALL_MS;
   const failure = nodeError === "" ? reservationFailure(tx, restore) : `on node ${hostname}: ${nodeError}`;
   if (failure === undefined && !isSilent) return phaseAtMs + INSTALL_MS;
-  tx.volumeRestores.update({ ...restore, error: failure ?? `node ${hostname} stopped responding`, phaseAtMs: now });
+  tx.volumeRestores.update({ ...restore, error: failure ?? `node ${hostname} ${FELL_SILENT}`, phaseAtMs: now });
   return now;
 }
 

@@ -11,10 +11,7 @@ import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { operationOn } from "./busy.ts";
 import { activationErrorOf } from "./jobs.ts";
 
-/**
- * Returns undefined if tasks may use the copy. A reason that starts with "volume" needs an operator, and fails the
- * commands that wait for the task (proto/model/volume/wait.ts).
- */
+/** Returns undefined if tasks may use the copy. Otherwise it needs an operator, unless it `awaitsOperation`. */
 export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   if (copy.disk === undefined && copy.activation === undefined && copy.retirement === undefined) return undefined;
   if (awaitsOperation(tx, copy))

@@ -1,6 +1,7 @@
 // Runs one round of a move's copy jobs. All rounds fill the same staged copies.
 
 import { printDuration } from "../../../proto/base/units.ts";
+import { isReason } from "../../../proto/base/reason.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
@@ -8,6 +9,7 @@ import { GROUP_MOVES } from "../../../proto/model/volume/features.ts";
 import { stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
 import type { NewId } from "../../pass.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
@@ -22,8 +24,6 @@ const FINAL_STALL_MS = 120_000;
 const FINAL_MAX_MS = 900_000;
 /** The delays before further attempts. With those that a job makes itself, they outlast a daemon's restart. */
 const RETRY_DELAYS_MS = [1_000, 4_000, 10_000];
-/** Failures that another attempt would only repeat. */
-const LASTING = /\bspace\b|\bin use\b/i;
 
 /** A staged copy holds one volume. The first has the move's ID, as leaders of 0.3.0 expect. */
 export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: string): string {
@@ -69,12 +69,16 @@ export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun
   const [first] = broken;
   if (first === undefined) return { kind: "next", move, wakeAt: Math.min(stalledAt, endsAt) };
   const delayMs = RETRY_DELAYS_MS[move.retries];
-  const fatal = delayMs === undefined ? first : broken.find(({ status }) => LASTING.test(status.error));
+  const fatal = delayMs === undefined ? first : broken.find(wouldFailAgain);
   if (fatal !== undefined) return failed(`cannot copy volume ${fatal.volume}: ${fatal.status.error}`, true);
   const retryAt = countedFrom(first.status.changedAtMs, run) + (delayMs ?? 0);
   if (now < retryAt) return { kind: "next", move, wakeAt: retryAt };
   const jobIds = jobs.map((job, index) => (hasFailed(job) ? startJob(tx, move, { index, id: newId() }) : job.id));
   return next({ ...move, jobIds, retries: move.retries + 1 });
+}
+
+function wouldFailAgain({ status }: NormalizedVolumeJob): boolean {
+  return isReason(status.why ?? olderStatusReason("copyJob", status.error), "no-space", "volume-in-use");
 }
 
 /** Returns the move's jobs that are no longer needed. The target deletes a staged copy as soon as no job names it. */

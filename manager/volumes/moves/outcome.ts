@@ -40,7 +40,7 @@ export function commitMove(
 export function failMove(
   tx: WriteTx,
   move: NormalizedVolumeMove,
-  { error, now }: { readonly error: string; readonly now: UnixMs },
+  { error, why, now }: Pick<NormalizedVolumeMove, "error" | "why"> & { readonly now: UnixMs },
 ): NormalizedVolumeMove {
   // A restored state does not know whether the move was committed later, and a new epoch would undo that.
   const maySeal = move.phase === VolumeMove_Phase.FINISHING && restoreHoldOf(tx) === undefined;
@@ -53,7 +53,7 @@ export function failMove(
   const undone = undoableCopies(tx, move);
   for (const pair of undone) undoActivation(tx, pair);
   const committed = move.committed && undone.length === 0;
-  return { ...inPhase(move, VolumeMove_Phase.FAILED, now), committed, error: error.slice(0, ERROR_LENGTH_MAX) };
+  return { ...inPhase(move, VolumeMove_Phase.FAILED, now), committed, error: error.slice(0, ERROR_LENGTH_MAX), why };
 }
 
 /** Whether the source would be the home if the move failed now. */

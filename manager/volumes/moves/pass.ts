@@ -79,7 +79,7 @@ function advance(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun & { reado
     if (step.move !== move) tx.volumeMoves.update(step.move);
     return step.wakeAt ?? null;
   }
-  const { blamesTarget, error } = step;
+  const { blamesTarget, error, why } = step;
   // Once tasks were stopped, another attempt would stop them again.
   const mayRetry = move.drain && blamesTarget === true && move.stoppedAtMs === 0;
   const triedNodeIds = [...move.triedNodeIds, move.targetNodeId];
@@ -87,7 +87,7 @@ function advance(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun & { reado
   tx.volumeMoves.update(
     mayRetry && triedNodeIds.length < TARGETS_MAX
       ? { ...inPhase(move, VolumeMove_Phase.PREPARING, now), ...fresh }
-      : failMove(tx, move, { error, now }),
+      : failMove(tx, move, { error, why, now }),
   );
   return null;
 }

@@ -4,7 +4,7 @@ import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
-import { CANCELLED_ERROR, drainMovesVolumes, isInPlace } from "../../../proto/model/volume/move.ts";
+import { drainMovesVolumes, isInPlace, CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, copyOn } from "../copies.ts";
@@ -37,7 +37,7 @@ export function stepOf(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun): S
   if (move.phase === STARTING) return starting(tx, move, run);
   const source = tx.nodes.get(move.sourceNodeId);
   if (source === undefined) return failed(`node ${move.sourceHostname} was removed from the cluster`);
-  if (move.drain && !drainMovesVolumes(source)) return failed(CANCELLED_ERROR);
+  if (move.drain && !drainMovesVolumes(source)) return { kind: "failed", ...CANCELLED };
   if (move.startedAtMs === 0) return awaitTurn(tx, move, source, run);
   const group = groupsOn(tx, source)(move.volumes);
   const stuck = whyChanged(tx, move, group) ?? whyStuck(tx, group, move.phase === FINISHING);

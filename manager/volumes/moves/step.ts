@@ -1,6 +1,7 @@
 // The types that the phases of a move share.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { Reason } from "../../../proto/base/reason.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../pass.ts";
 
@@ -17,7 +18,12 @@ export type Step =
   /** The move to store, and when to check it again if nothing changes. */
   | { readonly kind: "next"; readonly move: NormalizedVolumeMove; readonly wakeAt?: UnixMs }
   /** `blamesTarget` lets a drain try another node. */
-  | { readonly kind: "failed"; readonly error: string; readonly blamesTarget?: boolean };
+  | {
+      readonly kind: "failed";
+      readonly error: string;
+      readonly why?: Reason | undefined;
+      readonly blamesTarget?: boolean;
+    };
 
 export function next(move: NormalizedVolumeMove): Step {
   return { kind: "next", move };

@@ -6,11 +6,11 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { isAwaited, isRehearsal, recoveryOf } from "../../../proto/model/recovery.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { dataMountsOf, mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import type { Obstacle } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { VolumeTask } from "../uses.ts";
 
-export interface RecoveryWait {
-  readonly reason: string;
+export interface RecoveryWait extends Obstacle {
   readonly needsOperator: boolean;
 }
 
@@ -28,6 +28,7 @@ export function awaitedRecovery(tx: ReadTx, task: NormalizedTask): RecoveryWait 
     return {
       reason: `volume ${failed.name} was not recovered: "tsswarm system recover" tries again or says why`,
       needsOperator: true,
+      isLasting: true,
     };
   return awaited[0] && { reason: `it is waiting for the recovery of volume ${awaited[0].name}`, needsOperator: false };
 }

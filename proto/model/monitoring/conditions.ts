@@ -1,14 +1,17 @@
 // The conditions that raise alerts and that the dashboard lists as needing attention. Pure.
 
 import type { UnixMs } from "../../base/clock.ts";
-import { NodeStatus_State } from "../../gen/objects.ts";
+import { isReason } from "../../base/reason.ts";
+import { NodeStatus_State, type NodeStatus } from "../../gen/objects.ts";
 import type { Deployment } from "../../gen/stacks.ts";
 import { nodeName } from "../node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../objects.ts";
-import { CANCELLED_BY, DeploymentState, IS_REMOVING } from "../service/stack.ts";
+import { DeploymentState } from "../service/stack.ts";
 import { isPaused, isUpdateInProgress, stoppedByFailures } from "../service/update-plan.ts";
 import { exitedEarly } from "../task/early-exit.ts";
 import { TaskState, isFailed, wantsToRun } from "../task/state.ts";
+import { noteOf } from "../note.ts";
+import { olderStatusReason } from "../older-reasons.ts";
 
 /** "undecided" neither raises nor resolves an alert. */
 export type Finding = "well" | "undecided" | AlertCondition;
@@ -24,6 +27,10 @@ export interface AlertCondition {
 /** The status message of a node that is down because it left. */
 export const LEFT_MESSAGE = "the node has left the cluster";
 
+export function hasLeftCluster({ message, why }: NodeStatus): boolean {
+  return isReason(why ?? olderStatusReason("node", message), "node-left");
+}
+
 /**
  * A crash loop is this many failures of one slot, each soon after its start or all within the window. It ends when a
  * task keeps running.
@@ -34,7 +41,7 @@ const STEADY_MS = 300_000;
 
 export function nodeDown(node: NormalizedNode | undefined): Finding {
   if (node?.status.state === NodeStatus_State.UNKNOWN) return "undecided";
-  if (node?.status.state !== NodeStatus_State.DOWN || node.status.message === LEFT_MESSAGE) return "well";
+  if (node?.status.state !== NodeStatus_State.DOWN || hasLeftCluster(node.status)) return "well";
   // A host that comes back locked needs the operator again.
   return {
     objectName: nodeName(node),
@@ -103,7 +110,7 @@ export function deployFailed(deployment: Deployment | undefined): Finding {
   if (deployment === undefined || deployment.state === DeploymentState.COMPLETE) return "well";
   const { id, isRemoval, reason, stack, state } = deployment;
   const isStuck = state === DeploymentState.FAILED;
-  const isAskedFor = isStuck ? reason.endsWith(IS_REMOVING) : reason.startsWith(CANCELLED_BY);
+  const isAskedFor = isReason(noteOf(reason, deployment.why).why, isStuck ? "stack-removed" : "cancelled");
   if (reason === "" || isRemoval || isAskedFor) return "undecided";
   // A rollback that also fails is a new occurrence.
   return { objectName: stack, reason, occurrence: isStuck ? `${id} stuck` : id };

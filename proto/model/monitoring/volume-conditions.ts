@@ -1,6 +1,7 @@
 // The conditions of backups, replicas and moves that raise alerts and that the dashboard lists as needing attention. Pure.
 
 import type { UnixMs } from "../../base/clock.ts";
+import { isReason } from "../../base/reason.ts";
 import type { BackupDestination, BackupState } from "../../gen/backups.ts";
 import type { RestoreTest } from "../../gen/restore-tests.ts";
 import type { VolumeJob } from "../../gen/volume-jobs.ts";
@@ -8,9 +9,10 @@ import type { VolumeCopy } from "../../gen/volumes.ts";
 import type { NormalizedService } from "../objects.ts";
 import { backupErrorOf, backupHealthOf, backupSubject, shortBackupId } from "../volume/backup-health.ts";
 import { checkErrorOf } from "../volume/damage.ts";
-import { CANCELLED_ERROR, hasMoveFailed, isMoveActive } from "../volume/move.ts";
+import { hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
+import { olderStatusReason } from "../older-reasons.ts";
 import type { Finding } from "./conditions.ts";
 
 /** How long a replica may be missing after a change of its volume or service, or after its first transfer advanced. */
@@ -99,7 +101,7 @@ export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[])
     .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   if (move === undefined) return "well";
   if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
-  if (move.error === CANCELLED_ERROR) return "well";
+  if (isReason(move.why ?? olderStatusReason("move", move.error), "cancelled")) return "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
 }
 

@@ -23,6 +23,7 @@ export function eventRecord(event: ClusterEvent, notBeforeMs: UnixMs = 0): Redis
   };
   for (const [name, value] of Object.entries(attributes))
     fields[ATTRIBUTE + name] = name === "reason" ? redactReason(value) : value;
+  if (event.shownReason !== undefined) fields["shown"] = event.shownReason;
   return { atMs: Math.max(notBeforeMs, Math.floor(atUs / 1_000)), fields };
 }
 
@@ -33,6 +34,7 @@ export function eventFromRecord(record: StoredRedisRecord): ClusterEvent {
     action: recordText(record, "action"),
     id: recordText(record, "id"),
     attributes: Object.fromEntries(names.map((name) => [name.slice(ATTRIBUTE.length), recordText(record, name)])),
+    ...("shown" in record.fields && { shownReason: recordText(record, "shown") }),
     atUs: recordNumber(record, "us"),
     index: recordNumber(record, "index"),
     place: recordNumber(record, "place"),

@@ -1,20 +1,15 @@
-// The messages of a traffic canary that the orchestrator writes and that other code recognizes.
+// The messages of a traffic canary. They have only numbers and names, so viewers see them.
 
 import { printDuration } from "../../base/units.ts";
 import type { TrafficCanary, UpdateStatus } from "../../gen/objects.ts";
-
-/** Starts the reason for a pause or rollback. The rest has only numbers and the service's name, so viewers see it. */
-export const BECAUSE_CANARY = "because its canary";
 
 /** "5%", "0.12%" */
 export function printPercent(fraction: number): string {
   return `${Number((fraction * 100).toPrecision(3))}%`;
 }
 
-export const CANARY_IN_PROGRESS = "update in progress: its canary gets";
-
 export function canaryProgressText({ durationMs, share }: TrafficCanary): string {
-  return `${CANARY_IN_PROGRESS} ${printPercent(share)} of requests for ${printDuration(durationMs)}`;
+  return `update in progress: its canary gets ${printPercent(share)} of requests for ${printDuration(durationMs)}`;
 }
 
 /** What the traffic canary of the latest update is doing, or how it ended and why. Empty if there was none. */

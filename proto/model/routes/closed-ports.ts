@@ -13,11 +13,6 @@ const FIXES = {
   none: "unless it is still starting, check its logs",
 } as const;
 
-/** Matches the results of `closedPortsText`, which quote nothing that viewers may not see. */
-export const CLOSED_PORTS_TEXT: RegExp = new RegExp(
-  `^ports? [\\d, ]+ refuses? connections: the task listens on (no port|[\\da-f.:[\\], ]+); (${Object.values(FIXES).join("|")})$`,
-);
-
 /** Whether only its routed ports keep the task from counting as running. */
 export function awaitsPorts(task: Pick<Task, "routeTargets" | "status">): boolean {
   return task.status?.state === TaskState.STARTING && isRoutedAndHealthy(task);
@@ -49,6 +44,7 @@ export function summarized({ listeners, ports }: ClosedPorts): ClosedPorts {
   return { ports: ports.slice(0, LISTED_PORTS_MAX), listeners: distinct.slice(0, LISTED_PORTS_MAX) };
 }
 
+/** Viewers see this text. */
 export function closedPortsText({ listeners, ports }: ClosedPorts): string {
   const subject = ports.length === 1 ? `port ${ports.join()} refuses` : `ports ${ports.join(", ")} refuse`;
   const lead = `${subject} connections: the task listens on`;

@@ -13,9 +13,6 @@ import {
 export { Action, DeploymentState, StepKind, StepState };
 
 export const STACK_LABEL = "com.docker.stack.namespace";
-/** A deployment's reason has these before or after the name of the user who ended it. The CLI matches them. */
-export const CANCELLED_BY = "cancelled by ";
-export const IS_REMOVING = " is removing the stack";
 
 export type NormalizedDeployment = Deployment & { readonly meta: Meta };
 export type NormalizedStep = DeploymentStep & { readonly meta: Meta };

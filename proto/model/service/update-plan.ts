@@ -1,12 +1,13 @@
 // A service update's state and its effective settings with defaults applied. The orchestrator follows them and the CLI
 // displays them. Pure.
 
-import { printDuration } from "../../base/units.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../gen/objects.ts";
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../../gen/specs.ts";
 import { DEFAULTS } from "../defaults.ts";
 import type { NormalizedService } from "../objects.ts";
 import { routedDrainMs } from "../routes/drain.ts";
+import { isReason } from "../../base/reason.ts";
+import { type Note, noteOf } from "../note.ts";
 
 /** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
@@ -50,31 +51,24 @@ export function isCompleted(status: Status): boolean {
   return status?.state === UpdateStatus_State.COMPLETED || status?.state === UpdateStatus_State.ROLLBACK_COMPLETED;
 }
 
-/**
- * Code matches these fragments in the messages of an update that waits for its canary, and of one that skipped slots.
- */
-export const AFTER_CANARY = "after its canary";
-export const EXCEPT_FOR = "except for";
-
-export const ON_PROBATION = "the remaining tasks are replaced once a new one has run for";
-
-export function probationText({ monitorMs }: UpdatePlan): string {
-  return `${ON_PROBATION} ${printDuration(monitorMs)}`;
-}
-
 /** The message of an update that is waiting for its first task to pass the monitoring period, or else empty. */
 export function probationSummary(status: Status): string {
-  return isUpdateInProgress(status) && status.message.includes(ON_PROBATION) ? status.message : "";
+  return isUpdateInProgress(status) && isReason(status.why, "probation") ? status.message : "";
+}
+
+/** Why the update was paused or rolled back, or else its message. */
+export function stopNote({ message, reason, why, whyStopped }: UpdateStatus): Note {
+  return reason === "" ? noteOf(message, why) : noteOf(reason, whyStopped);
 }
 
 /** Whether failures caused the pause or rollback. User actions set no reason. */
-export function stoppedByFailures({ reason }: UpdateStatus): boolean {
-  return reason !== "" && !reason.startsWith(`update paused ${AFTER_CANARY}`);
+export function stoppedByFailures({ reason, whyStopped }: UpdateStatus): boolean {
+  return reason !== "" && !isReason(noteOf(reason, whyStopped).why, "canary-held");
 }
 
 /** Whether the update completed but skipped some slots, which its message names. */
-export function skippedSlots({ completedAtMs, message }: UpdateStatus): boolean {
-  return completedAtMs > 0 && message.includes(EXCEPT_FOR);
+export function skippedSlots({ completedAtMs, message, why }: UpdateStatus): boolean {
+  return completedAtMs > 0 && isReason(noteOf(message, why).why, "slots-skipped");
 }
 
 export function isRollback(status: Status): boolean {

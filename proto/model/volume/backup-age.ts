@@ -4,15 +4,16 @@ import type { UnixMs } from "../../base/clock.ts";
 import { printUtc } from "../../base/timestamp.ts";
 import { humanDuration } from "../../base/units.ts";
 
-const BACKUP_TIME = /\(last backup (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\)/g;
+const LABEL = "last backup";
+const BACKUP_TIME = new RegExp(String.raw`\(${LABEL} (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\)`, "g");
 
 export function backupTimeText(atMs: UnixMs): string {
-  return `(last backup ${printUtc(atMs)})`;
+  return `(${LABEL} ${printUtc(atMs)})`;
 }
 
 export function withBackupAges(message: string, now: UnixMs): string {
   return message.replace(BACKUP_TIME, (_text, time: string) => {
     const age = humanDuration(Math.max(0, now - Date.parse(time))).toLowerCase();
-    return `(last backup ${time}, ${age} ago)`;
+    return `(${LABEL} ${time}, ${age} ago)`;
   });
 }

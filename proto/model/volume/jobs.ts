@@ -1,6 +1,7 @@
 // The rules for volume jobs that managers and nodes share.
 
 import { sanitizeLine } from "../../base/sanitize.ts";
+import { codeOnly } from "../../base/reason.ts";
 import { type VolumeJob, type VolumeJobStatus, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
 
 /** The programs that copy volumes, named as in `VolumeSupport`. */
@@ -46,6 +47,7 @@ export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
   return {
     ...status,
     error: line(status.error),
+    why: codeOnly(status.why),
     ...(status.repositoryTrouble !== undefined && { repositoryTrouble: line(status.repositoryTrouble) }),
     doneBytes: bytes(status.doneBytes),
     totalBytes: bytes(status.totalBytes),

@@ -1,6 +1,7 @@
 // Reads the state of a volume move. Shared by the leader, the nodes and the front ends.
 
 import { shortList } from "../../base/short-list.ts";
+import { because } from "../../base/reason.ts";
 import { NodeSpec_Availability } from "../../gen/specs.ts";
 import { type VolumeMove, VolumeMove_Phase } from "../../gen/volume-moves.ts";
 import type { NormalizedNode, NormalizedTask } from "../objects.ts";
@@ -13,7 +14,10 @@ type WithPhase = Pick<VolumeMove, "phase">;
 export const PLACEHOLDER_CAUSE = "move";
 
 /** The error of a move that an operator cancelled, also by ending its drain. */
-export const CANCELLED_ERROR = "it was cancelled";
+export const CANCELLED: Pick<VolumeMove, "error" | "why"> = {
+  error: "it was cancelled",
+  why: because("cancelled"),
+};
 
 /**
  * A placeholder fetches the image and reserves resources on a move's target, while the task that it `replaces` runs on

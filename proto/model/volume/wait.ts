@@ -2,15 +2,20 @@
 
 import type { NormalizedTask } from "../objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../task/state.ts";
+import { hasTaskReason } from "../task/status.ts";
 import { isPlaceholder } from "./move.ts";
 
-/** The prefix of the manager/volumes messages that need an operator's action. Older leaders and CLIs rely on it. */
-const OBSTACLE = /^(volume|bind mount) \S/;
+/** Why a task's data keeps it from a node. */
+export interface Obstacle {
+  readonly reason: string;
+  /** It fails the commands that wait for the task. For older ones, `reason` starts with "volume" or "bind mount". */
+  readonly isLasting?: boolean;
+}
 
 /** Why the task cannot be scheduled, if its data is the cause. The message names the volume, the node and the fixes. */
 export function volumeErrorOf({ desiredState, status }: NormalizedTask): string | undefined {
   const isUnplaced = wantsToRun(desiredState) && status.state < TaskState.ASSIGNED;
-  return isUnplaced && OBSTACLE.test(status.error) ? status.error : undefined;
+  return isUnplaced && hasTaskReason(status, "volume-obstacle") ? status.error : undefined;
 }
 
 /** For an active task that runs without its data, says where the data is. */

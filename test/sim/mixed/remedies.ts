@@ -2,6 +2,7 @@
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { isLost } from "../../../manager/volumes/backups/restores.ts";
+import { FELL_SILENT } from "../../../manager/volumes/backups/restore-install.ts";
 import { copyId, isHome } from "../../../manager/volumes/copies.ts";
 import { relativesOf } from "../../../manager/volumes/epochs/blocked.ts";
 import { activationErrorOf } from "../../../manager/volumes/epochs/jobs.ts";
@@ -75,7 +76,7 @@ export function remedies({ checks, fail, nodes, trace }: World): Feature {
         view.volumes.all().find(awaitsActivation);
       if (active !== undefined) throw preconditionError(`an operation does not end: ${JSON.stringify(active)}`);
       // A recovery is not repeated on a node that was lost during the installation, and has returned without the copy.
-      if (recoveryOf(view)?.volumes.some(({ message }) => message.endsWith("stopped responding")) === true) {
+      if (recoveryOf(view)?.volumes.some(({ message }) => message.endsWith(FELL_SILENT)) === true) {
         trace("repeat the recovery");
         await control.resumeRecovery({ skip: [] }, LOCAL);
       }

@@ -12,6 +12,7 @@ import type {
   NormalizedTaskSpec,
 } from "../../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isReason } from "../../../proto/base/reason.ts";
 import type { Containers, Moment } from "./containers.ts";
 import type { Situation } from "./situations.ts";
 import { isGood, releaseOf } from "./specs.ts";
@@ -73,7 +74,7 @@ export function reactionOf({ before, after }: Change): "rollback" | "pause" | un
     return undefined;
   if (status.state === UpdateStatus_State.ROLLBACK_STARTED) return "rollback";
   const isPaused = status.state === UpdateStatus_State.PAUSED || status.state === UpdateStatus_State.ROLLBACK_PAUSED;
-  return isPaused && status.failedSlots.length > 0 && !status.reason.includes("after its canary") ? "pause" : undefined;
+  return isPaused && status.failedSlots.length > 0 && !isReason(status.whyStopped, "canary-held") ? "pause" : undefined;
 }
 
 /** The networks, secrets and configs that the spec refers to and that do not exist. */

@@ -3,10 +3,12 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Reason } from "../../../proto/base/reason.ts";
 import { type ContainerStatus, ContainerStatus_Health, type NodeDescription } from "../../../proto/gen/objects.ts";
 import { NodeDescription as Description } from "../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
+import type { ReportProgress } from "../../../proto/model/task/status.ts";
 import type { Controller, Executor } from "../../../agent/exec/executor.ts";
 
 export type StepName = "controller" | "prepare" | "start" | "shutdown" | "remove";
@@ -35,7 +37,7 @@ export class FakeMachine {
   /** The requested steps in order, such as "prepare <task>". */
   readonly calls: string[] = [];
   /** Progress callbacks of containers being prepared, by task. */
-  readonly preparing: Map<string, (message: string) => void> = new Map();
+  readonly preparing: Map<string, ReportProgress> = new Map();
   readonly #scripts = new Map<string, Script[]>();
 
   /** Scripts the next calls of `step` for `taskId`, one script per call. Later calls succeed. */
@@ -74,8 +76,8 @@ export class FakeMachine {
   }
 
   /** Reports a progress message while the task's container is being prepared. */
-  say(taskId: string, message: string): void {
-    this.preparing.get(taskId)?.(message);
+  say(taskId: string, message: string, why?: Reason): void {
+    this.preparing.get(taskId)?.({ message, why });
   }
 
   callsOf(taskId: string): string[] {
@@ -123,7 +125,7 @@ class FakeController implements Controller {
     this.#machine.calls.push(`update ${this.#id}`);
   }
 
-  async prepare(signal: AbortSignal, say: (message: string) => void = () => undefined): Promise<void> {
+  async prepare(signal: AbortSignal, say: ReportProgress = () => undefined): Promise<void> {
     this.#machine.preparing.set(this.#id, say);
     await this.#machine.play("prepare", this.#id, signal);
     if (this.#container !== undefined) throw new SwarmError("AlreadyExists", "made before");

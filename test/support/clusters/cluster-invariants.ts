@@ -5,9 +5,14 @@ import { slotKey } from "../../../manager/store/slot-name.ts";
 import { type Span, offsetOf, spanOf } from "../../../manager/addresses/span.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { type IpamConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
+import { NodeStatus_State, type TaskStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import { progressOfTask } from "../../../proto/model/task/status.ts";
+import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
+import { type Reason, isReason } from "../../../proto/base/reason.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 
 /** The inputs with which each subject last passed. Stored objects and their lists never change in place. */
 const passed = new WeakMap<object, readonly unknown[]>();
@@ -24,11 +29,43 @@ export function checkClusterInvariants(view: ReadTx): void {
   const [tasks, nodes, services] = [view.tasks.all(), view.nodes.all(), view.services.all()];
   ifChanged(view, [tasks, nodes, services, view.networks.all()], () => {
     checkSlots(tasks);
+    for (const { status } of tasks) checkTaskReason(status);
+    for (const { status } of nodes)
+      assert.ok(status.why === undefined || status.state === NodeStatus_State.DOWN, "only a down node has a reason");
     for (const node of nodes)
       ifChanged(node, [services, ...view.tasks.byNode(node.id)], () => checkNode(view, node.id));
     checkAddresses(view);
     ifChanged(services, [], () => checkPublished(view));
   });
+  for (const { updateStatus: status } of services) {
+    checkNote(status?.message ?? "", status?.why);
+    checkNote(status?.reason ?? "", status?.whyStopped);
+  }
+  for (const { reason, why } of view.deployments.all()) checkNote(reason, why);
+  for (const { message, why } of view.deploymentSteps.all()) checkNote(message, why);
+}
+
+/** A task's reason has not outlived its text or its state. */
+function checkTaskReason(status: TaskStatus): void {
+  const { error, message, state, why } = status;
+  if (why === undefined) return;
+  assert.notEqual(progressOfTask(status).why === undefined ? error : message, "", `reason ${why.code} has a text`);
+  if (state < TaskState.ASSIGNED) checkCode(why, olderStatusReason("placement", error));
+  else assert.ok(!isReason(why, "no-suitable-node", "volume-obstacle"), `a placed task has reason ${why.code}`);
+}
+
+/** A reason was written for the text beside it. */
+function checkNote(text: string, why: Reason | undefined): void {
+  if (why === undefined) return;
+  const { shown } = why.fields;
+  const fits = shown === text || (shown?.endsWith(HIDDEN) === true && text.startsWith(shown.slice(0, -HIDDEN.length)));
+  assert.ok(fits, `"${text}" has the reason of "${shown ?? ""}"`);
+  checkCode(why, olderStatusReason("progress", text));
+}
+
+/** Whatever an older release would read from a text, its reason says too. */
+function checkCode(why: Reason, older: Reason | undefined): void {
+  if (older !== undefined) assert.equal(why.code, older.code);
 }
 
 function checkSlots(tasks: readonly NormalizedTask[]): void {

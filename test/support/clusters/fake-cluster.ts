@@ -12,6 +12,7 @@ import type { OpenRequests } from "../../../manager/orchestrator/open-requests.t
 import { Store } from "../../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../manager/store/tx.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
+import type { Reason } from "../../../proto/base/reason.ts";
 import {
   Network,
   Node,
@@ -200,11 +201,13 @@ export class FakeCluster {
   }
 
   /** Reports a task's status as an agent would. Ignored if the task is already past that state. */
-  report(task: NormalizedTask, state: State, error = ""): void {
+  report(task: NormalizedTask, state: State, error = "", why?: Reason): void {
     this.commit((tx) => {
       const found = tx.tasks.get(task.id);
       if (found === undefined || found.status.state >= state) return;
-      tx.tasks.update(withStatus(found, { ...found.status, state, atMs: this.nowMs, message: "", error }, tx.atMs));
+      tx.tasks.update(
+        withStatus(found, { ...found.status, state, atMs: this.nowMs, message: "", error, why }, tx.atMs),
+      );
     });
   }
 

@@ -5,6 +5,7 @@ import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { mayBeDraining } from "../../../../proto/model/routes/drain.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { hasTaskReason } from "../../../../proto/model/task/status.ts";
 import { volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
 import { awaitsPorts } from "../../../../proto/model/routes/closed-ports.ts";
 
@@ -101,7 +102,7 @@ function isStuckMove({ successor, task }: Move): boolean {
   const isStopping = !wantsToRun(task.desiredState) && !isTerminal(task.status.state);
   if (successor === undefined || isStopping) return false;
   if (volumeErrorOf(successor) !== undefined || successor.quickFailures >= FAILURES_MAX) return true;
-  return successor.status.state < TaskState.ASSIGNED && successor.status.error.startsWith("no suitable node");
+  return successor.status.state < TaskState.ASSIGNED && hasTaskReason(successor.status, "no-suitable-node");
 }
 
 function waitsForOthers({ successor, task }: Move): boolean {

@@ -9,7 +9,7 @@ import { VOLUME_PAGE_MAX } from "../../../../proto/model/volume/volume.ts";
 import { volumeErrorOf } from "../../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../../store/tx.ts";
 import { copyId } from "../../../volumes/copies.ts";
-import { whyBlocked } from "../../../volumes/epochs/blocked.ts";
+import { whyBlocked, awaitsOperation } from "../../../volumes/epochs/blocked.ts";
 import { servicesOn } from "../../../volumes/replicas/desired.ts";
 import { usesOf } from "../../../volumes/uses.ts";
 
@@ -25,7 +25,7 @@ export function failoverProgress(view: ReadTx, { names, nodeId }: GetFailoverReq
 
 function progressOf(view: ReadTx, copy: NormalizedVolumeCopy): GetFailoverResponse {
   const blocked = whyBlocked(view, copy);
-  if (blocked?.startsWith("volume ") === true) return { ...DONE, error: blocked };
+  if (blocked !== undefined && !awaitsOperation(view, copy)) return { ...DONE, error: blocked };
   if (awaitsActivation(copy)) return { ...DONE, waitingFor: `${copy.hostname} to promote volume ${copy.name}` };
   const tasks = servicesOn(view, copy).flatMap((service) =>
     view.tasks.byService(service.id).filter((task) => usesOf(service, task).some(({ name }) => name === copy.name)),

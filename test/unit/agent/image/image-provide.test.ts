@@ -60,12 +60,7 @@ class Ground {
     } satisfies ImageProviderOptions);
   }
 
-  provide(
-    image: string,
-    imageDigest?: string,
-    say = nothing as (text: string) => void,
-    signal = live,
-  ): Promise<string> {
+  provide(image: string, imageDigest?: string, say = nothing as ReportProgress, signal = live): Promise<string> {
     return this.provider.provide({ image, imageDigest }, say, signal).then(({ id }) => id);
   }
 
@@ -155,7 +150,7 @@ test("tasks with the same image share one pull, which is cancelled with the last
   const leaving = new AbortController();
   const first = ground.provide("web:1", ONE, nothing, leaving.signal);
   await settled();
-  const second = ground.provide("other:2", ONE, (text) => messages.push(text));
+  const second = ground.provide("other:2", ONE, ({ message }) => messages.push(message));
   await settled();
   leaving.abort(new SwarmError("Cancelled", "the task is to stop"));
   await assert.rejects(first, /the task is to stop/);

@@ -81,7 +81,8 @@ test("a task reports that it is waiting for a manager, and missing content ends 
   const clock = new ManualClock();
   const source = new FileSource(clock);
   const said = new Set<string>();
-  const fetch = (): Promise<unknown> => source.fetch("t", (message) => said.add(message), new AbortController().signal);
+  const fetch = (): Promise<unknown> =>
+    source.fetch("t", ({ message }) => said.add(message), new AbortController().signal);
   const failWith = (error: SwarmError): void =>
     source.connect(() => {
       throw error;

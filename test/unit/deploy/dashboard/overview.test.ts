@@ -19,8 +19,9 @@ import {
 } from "../../../../proto/gen/objects.ts";
 import { Deployment } from "../../../../proto/gen/stacks.ts";
 import { LEFT_MESSAGE } from "../../../../proto/model/monitoring/conditions.ts";
-import { CANCELLED_BY, DeploymentState } from "../../../../proto/model/service/stack.ts";
+import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { because } from "../../../../proto/base/reason.ts";
 
 type Stored = NonNullable<StoreChange["object"]>;
 
@@ -111,13 +112,13 @@ test("a traffic canary needs attention only once it has paused, and has not fail
 test("omits what was requested, replaced or repaired", () => {
   assert.deepEqual(
     attention([
-      node("n1", { status: { state: DOWN, message: LEFT_MESSAGE } }),
+      node("n1", { status: { state: DOWN, message: LEFT_MESSAGE, why: because("node-left") } }),
       ...[service("web"), task("web.1.1", failed), task("web.1.2")],
       ...[service("gone", { pendingDelete: true }), task("gone.1.1", pending)],
       ...[service("job", { jobStatus: { iteration: 2 } }), task("job.1.1", { ...failed, jobIteration: 1 })],
       deployment("shop", { number: 2, state: DeploymentState.COMPLETE }),
       deployment("shop", { number: 1, state: DeploymentState.FAILED, reason: "timed out" }),
-      deployment("blog", { state: DeploymentState.ROLLED_BACK, reason: `${CANCELLED_BY}alice` }),
+      deployment("blog", { state: DeploymentState.ROLLED_BACK, reason: "stopped by alice", why: because("cancelled") }),
     ]),
     [],
   );

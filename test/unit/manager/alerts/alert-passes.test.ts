@@ -8,6 +8,7 @@ import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../../pro
 import { NodeStatus_State, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { addCluster, webSpec } from "../../../support/manager/cluster-state.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { shop } from "../../../support/fixtures/shop.ts";
@@ -72,7 +73,10 @@ test("100 nodes going down within ten seconds cause three messages to each of te
 test("alerts are stored only while a webhook exists, and a node that left raises none", async () => {
   const cluster = new StackCluster();
   const { control, fake } = cluster;
-  fake.changeNode("n1", (node) => ({ ...node, status: { ...node.status, state: DOWN, message: LEFT_MESSAGE } }));
+  fake.changeNode("n1", (node) => ({
+    ...node,
+    status: { ...node.status, state: DOWN, message: LEFT_MESSAGE, why: because("node-left") },
+  }));
   fake.setState("n2", DOWN);
   for (let round = 0; round < 2; round += 1) {
     assert.deepEqual([told(cluster, 40), fake.view.alerts.count()], [[], 0]);

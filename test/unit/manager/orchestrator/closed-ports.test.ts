@@ -11,6 +11,7 @@ import { closedPortsText } from "../../../../proto/model/routes/closed-ports.ts"
 import { hasEnded } from "../../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { specOf } from "../../../support/clusters/volume-cluster.ts";
 
@@ -37,7 +38,12 @@ function minutesUntil(cluster: StackCluster, isReached: () => boolean): number {
       if (task.status.state !== TaskState.STARTING || task.status.error !== "" || !image.startsWith("stuck")) continue;
       const ports = task.routeTargets?.targets.map(({ port }) => port) ?? [];
       const closedPorts = { ports, listeners: image === SILENT ? [] : [{ address: "::", port: 80 }] };
-      const report = { container: ContainerStatus.create(), closedPorts, error: closedPortsText(closedPorts) };
+      const report = {
+        container: ContainerStatus.create(),
+        closedPorts,
+        why: because("closed-ports"),
+        error: closedPortsText(closedPorts),
+      };
       fake.commit((tx) => tx.tasks.update({ ...task, status: { ...task.status, ...report } }));
     }
     return isReached();

@@ -11,9 +11,9 @@ import {
   type ServiceSpec,
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
-import { HOST_SHUTDOWN } from "../../../../proto/model/task/host-shutdown.ts";
 import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
 import { withStatus } from "../../../../proto/model/task/times.ts";
+import { HOST_SHUTDOWN } from "../../../../proto/model/task/status.ts";
 import type { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 import {
   type Change,
@@ -43,7 +43,7 @@ function shutDown(fake: FakeCluster, id: string): void {
   }
   fake.commit((tx) => {
     for (const task of tx.tasks.byNode(id)) {
-      const status = { ...task.status, state: TaskState.SHUTDOWN, message: HOST_SHUTDOWN };
+      const status = { ...task.status, state: TaskState.SHUTDOWN, ...HOST_SHUTDOWN };
       if (task.status.state >= TaskState.ASSIGNED && !isTerminal(task.status.state))
         tx.tasks.update(withStatus(task, status, tx.atMs));
     }

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { RestartPolicy, RestartPolicy_Condition, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
-import { pullingMessage } from "../../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { pullProgress } from "../../../../proto/model/task/status.ts";
 import { type NormalizedTask, normalizeServiceSpec, normalizeTask } from "../../../../proto/model/objects.ts";
 import {
   afterRestart,
@@ -69,7 +69,7 @@ test("a failed image pull uses no restart attempt under any policy, and is retri
   ];
   for (const fields of policies) {
     const policy = RestartPolicy.create(fields);
-    const pulling = { ...task, restarts: 1, status: { ...status, message: pullingMessage({ done: 5, total: 9 }) } };
+    const pulling = { ...task, restarts: 1, status: { ...status, ...pullProgress({ done: 5, total: 9 }) } };
     assert.equal(mayRestart(pulling, policy), true);
     const after = afterRestart(pulling, { policy, now: 1_000 });
     assert.deepEqual(after, { restarts: 1, restartedAtMs: [], quickFailures: 4 });
@@ -142,11 +142,11 @@ test("an unavailable image is retried with backoff, even if the policy restarts 
     assert.ok(task);
     if (task.status.state === TaskState.ASSIGNED) {
       tries += 1;
-      const message = pullingMessage();
+      const progress = pullProgress();
       const status = {
         ...task.status,
         state: TaskState.REJECTED,
-        message,
+        ...progress,
         error: "pull access denied",
         atMs: fake.nowMs,
       };

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withEarlierSpec, withSpec } from "../../../../manager/control/services/update-service.ts";
 import { reasonOf } from "../../../../manager/control/why/why.ts";
-import { progressText } from "../../../../manager/users/view/text.ts";
+import { service as forViewers } from "../../../../manager/users/view/tasks.ts";
 import { NodeStatus_State, UpdateStatus, UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import {
   Mount,
@@ -15,7 +15,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
-import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { normalizeService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
@@ -80,7 +80,7 @@ test("a good release waits once, and says why, also to viewers", () => {
   release(fake, "new", 4);
   assert.equal(oldTasks(fake), 3);
   assert.equal(
-    progressText(reasonOf(fake.service("s1"))),
+    reasonOf(normalizeService(forViewers(fake.service("s1")))),
     "update in progress: the remaining tasks are replaced once a new one has run for 5s",
   );
   fake.newLeader();
@@ -206,7 +206,7 @@ test("a failure ratio takes more than half only until it is exceeded", () => {
 test("a rollback and a large canary say why they wait", () => {
   const fake = web(4);
   const { spec } = fake.service("s1");
-  const reason = (): string => progressText(reasonOf(fake.service("s1")));
+  const reason = (): string => reasonOf(normalizeService(forViewers(fake.service("s1"))));
   release(fake, "new", 10);
   fake.commit((tx) => tx.services.update(withEarlierSpec(tx, fake.service("s1"), spec)));
   play(fake, 1);

@@ -11,14 +11,14 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../../proto/gen/specs.ts";
-import { LOST_CONTAINER } from "../../../../proto/model/task/lost-container.ts";
 import {
   type NormalizedServiceSpec,
   type NormalizedTask,
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
-import { pullingMessage } from "../../../../proto/model/task/pulling.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { pullProgress, LOST_CONTAINER } from "../../../../proto/model/task/status.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const { START_FIRST } = UpdateConfig_Order;
@@ -166,7 +166,7 @@ function failNewTask(fake: FakeCluster, state: TaskState, error: string): void {
   for (let round = 0; round < 500; round += 1) {
     const task = fake.wanted("s1").find((each) => imageOf(each) === "web:2" && each.status.state === state);
     if (task !== undefined) {
-      fake.report(task, TaskState.FAILED, error);
+      fake.report(task, TaskState.FAILED, error, error === LOST_CONTAINER ? because("container-lost") : undefined);
       return;
     }
     if (!fake.run() && !fake.step()) fake.nowMs += 1_000;
@@ -358,9 +358,9 @@ test("a slow image pull is not a failure while it makes progress", () => {
   const pull = (done: number): void => {
     const task = fake.wanted("s1").at(-1);
     assert.ok(task !== undefined);
-    const message = pullingMessage({ done, total: 9_000_000 });
+    const progress = pullProgress({ done, total: 9_000_000 });
     fake.commit((tx) =>
-      tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.PREPARING, message, error: "" } }),
+      tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.PREPARING, ...progress, error: "" } }),
     );
     fake.run();
   };

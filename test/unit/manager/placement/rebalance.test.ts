@@ -13,8 +13,8 @@ import {
   type NormalizedTask,
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
-import { pullingMessage } from "../../../../proto/model/task/pulling.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { pullProgress } from "../../../../proto/model/task/status.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
@@ -172,8 +172,10 @@ test("a move is not abandoned while its image pull makes progress", () => {
   const pull = (done: number): void => {
     const task = moved();
     assert.ok(task, `it is given up after ${done} minutes`);
-    const message = pullingMessage({ done: done * 1_000_000, total: 9_000_000 });
-    fake.commit((tx) => tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.PREPARING, message } }));
+    const progress = pullProgress({ done: done * 1_000_000, total: 9_000_000 });
+    fake.commit((tx) =>
+      tx.tasks.update({ ...task, status: { ...task.status, state: TaskState.PREPARING, ...progress } }),
+    );
     fake.run();
   };
   for (let minute = 1; minute < 5; minute += 1) {

@@ -2,9 +2,9 @@
 
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { isGlobal } from "../../../../../proto/model/service/mode.ts";
-import { isPullProgressing } from "../../../../../proto/model/task/pulling.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { isPullProgressing } from "../../../../../proto/model/task/status.ts";
 import { SHORT_ID } from "../../../describe/table.ts";
 
 export interface SlotProgress {
@@ -74,7 +74,7 @@ export function slotViews(
 function slotView(tasks: readonly NormalizedTask[], last: TaskState): Pick<SlotProgress, "text" | "done"> {
   const current = tasks.find((task) => wantsToRun(task.desiredState)) ?? tasks[0];
   const { state = TaskState.NEW, error = "", message = "" } = current?.status ?? {};
-  if (isPullProgressing({ state, error, message })) return { text: message, done: fractionOf(state, last) };
+  if (current && isPullProgressing(current.status)) return { text: message, done: fractionOf(state, last) };
   const before = tasks.find((task) => task.status.error !== "");
   if (error !== "") return { text: error, done: 0 };
   // While a replacement is pending, the previous task's error is more useful than the state.

@@ -9,6 +9,8 @@ import { type ClosedPorts_Listener, RouteTarget } from "../../../../../proto/gen
 import { type NormalizedTask, normalizeService } from "../../../../../proto/model/objects.ts";
 import { closedPortsText, summarized } from "../../../../../proto/model/routes/closed-ports.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { errorOfTask } from "../../../../../proto/model/task/status.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 import { makeTask } from "../../../../support/fixtures/tasks.ts";
 
 const ELSEWHERE = [{ address: "::", port: 80 }];
@@ -16,7 +18,12 @@ const ELSEWHERE = [{ address: "::", port: 80 }];
 function listening(listeners: readonly ClosedPorts_Listener[]): NormalizedTask {
   const task = makeTask("t1", { state: TaskState.STARTING });
   const closedPorts = summarized({ ports: [3000], listeners });
-  const report = { container: ContainerStatus.create(), closedPorts, error: closedPortsText(closedPorts) };
+  const report = {
+    container: ContainerStatus.create(),
+    closedPorts,
+    why: because("closed-ports"),
+    error: closedPortsText(closedPorts),
+  };
   return { ...task, status: { ...task.status, ...report }, routeTargets: { targets: [] } };
 }
 
@@ -53,6 +60,6 @@ test("the error names the fix, also among many listeners, and viewers see it", (
     [[...many, { address: "::1", port: 3000 }], /listens on \[::1\]:3000, .*:9; make the program listen on 0.0.0.0$/],
   ] as const) {
     const { status } = listening(listeners);
-    assert.match(taskError(status.error, status), expected);
+    assert.match(taskError(errorOfTask(status), status), expected);
   }
 });

@@ -65,7 +65,7 @@ test("errors, slowness and crashes roll back without touching the old tasks, and
     const { updateStatus: status } = cluster.web;
     assert.equal(status?.state, State.ROLLBACK_COMPLETED);
     assert.match(await why(cluster), reason);
-    assert.equal(progressText(status.reason), status.reason, "viewers see the reason");
+    assert.equal(progressText(status.reason, { why: status.whyStopped }), status.reason, "viewers see the reason");
     assert.equal(typeof updateFailed(cluster.web), "object");
     assert.deepEqual(cluster.ids(), ids);
     assert.equal(cluster.fake.tasksOf(cluster.web.id)[2]?.spec.container.image, name, "its logs remain");
@@ -99,9 +99,9 @@ test("a canary that accepts requests and never responds is rolled back", async (
   cluster.behaviour = ({ spec }) => ({ latencyMs: spec.container.image === "hung:2" ? Infinity : 8 });
   cluster.serve(75);
   assert.equal(cluster.slots(), "1=good:1 2=good:1");
-  const { reason = "" } = cluster.web.updateStatus ?? {};
+  const { reason = "", whyStopped } = cluster.web.updateStatus ?? {};
   assert.match(reason, /its canary did not respond to \d+ of \d+ requests \(100%\), against 0 of \d+ requests/);
-  assert.equal(progressText(reason), reason, "viewers see the reason");
+  assert.equal(progressText(reason, { why: whyStopped }), reason, "viewers see the reason");
 });
 
 test("a cold start does not count against a release", async () => {

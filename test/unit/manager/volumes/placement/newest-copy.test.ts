@@ -8,6 +8,7 @@ import { statusOf } from "../../../../../manager/control/volumes/status.ts";
 import { copyOn } from "../../../../../manager/volumes/copies.ts";
 import { activateCopy } from "../../../../../manager/volumes/epochs/activate.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 import { RestoreHold } from "../../../../../proto/gen/objects.ts";
 import type { Mount } from "../../../../../proto/gen/specs.ts";
 import { LEFT_MESSAGE } from "../../../../../proto/model/monitoring/conditions.ts";
@@ -101,7 +102,10 @@ for (const [kind, mount] of Object.entries(MOUNTS)) {
       cluster.lose("a");
       if (entry === "removed") cluster.removeNode("a");
       if (entry === "left")
-        cluster.changeNode("a", (node) => ({ ...node, status: { ...node.status, message: LEFT_MESSAGE } }));
+        cluster.changeNode("a", (node) => ({
+          ...node,
+          status: { ...node.status, message: LEFT_MESSAGE, why: because("node-left") },
+        }));
       settle(cluster);
       joinAgain(cluster, "a");
       if (kind !== "replicated" || entry === "down") {
