@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
 import { type CommandOutcome, runCommand } from "../../../../support/cli/run-command.ts";
@@ -30,7 +31,12 @@ function runShown(item: ActionItem | undefined, { control, local }: RecordingDae
   assert.equal(item?.type, "command");
   const script = `tsswarm() { printf '%s\\0' "$TAG" "$@"; }; ${item.command.replace(/ < stack\.yml$/, "")}`;
   const [TAG = "", ...words] = execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
-  return runCommand(words, { control, local, input: file, env: { TAG, DOCKER_CONFIG: `${import.meta.dirname}/none` } });
+  return runCommand(words, {
+    control,
+    local,
+    stdin: Readable.from(Buffer.from(file)),
+    env: { TAG, DOCKER_CONFIG: `${import.meta.dirname}/none` },
+  });
 }
 
 function withoutRequestIds(calls: unknown): unknown {
