@@ -90,6 +90,23 @@ test("only the client connects to the daemon", () => {
   assert.deepEqual(found, []);
 });
 
+test("commands and operations wait and retry only through follow.ts", () => {
+  const exempt = [
+    // These displays refresh until they are interrupted.
+    "deploy/cli/container/stats.ts",
+    "deploy/cli/stats/live.ts",
+    // It waits for a local process, not for the cluster.
+    "deploy/cli/system/shutdown.ts",
+  ];
+  const sleepInLoop = /^( *)(for|while|do)\b(.*\n(?=\1 |\n))*.*\b(sleep|setTimeout)\(/m;
+  const ownWait = /\bcontrol\.watch\(|"NotLeader"|base\/(backoff|retry)\.ts/;
+  const found = sources.filter(
+    ({ path, text }) =>
+      /^deploy\/(cli|client\/operations)\//.test(path) && (sleepInLoop.test(text) || ownWait.test(text)),
+  );
+  assert.deepEqual(found.map(({ path }) => path).sort(), exempt);
+});
+
 test("no file is longer than 500 lines", () => {
   const long = [...sources, ...readSources(/\.(c|h|css)$/)].filter((file) => file.lines > 500);
   assert.deepEqual(

@@ -107,6 +107,29 @@ test("after the leader is killed, another manager accepts changes, tasks are una
   await lab.run("swarm", "update", "--dispatcher-heartbeat", "1s");
 });
 
+test("node drain --wait outlasts a crash of the leader that it is connected to", async () => {
+  await lab.run("swarm", "update", "--dispatcher-heartbeat", "5s");
+  const leader = await untilManagers("m1", "m2", "m3");
+  const drained = leader === "m1" ? "m2" : "m1";
+  lab.entryNode = drained;
+  // The demo server ignores this signal, so the task stops only when its grace period ends.
+  const slow = ["--stop-signal", "SIGWINCH", "--stop-grace-period", "3s"];
+  await lab.create("slow", "--mode", "global", "--constraint", `node.hostname==${drained}`, ...slow, DEMO);
+  await lab.untilRunning("slow", 1);
+  const draining = lab.tsswarm(leader, ["node", "drain", "--wait", drained]);
+  await eventually(async () => / Drain /.test(await lab.run("node", "ls")) || undefined);
+  assert.equal(await Promise.race([draining, lab.kill(leader).then(() => "waiting")]), "waiting");
+  await lab.start(leader);
+  const { code, stderr, stdout } = await draining;
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /(\d+) out of \1 tasks moved\n$/);
+  await untilManagers("m1", "m2", "m3");
+  await untilReady(4);
+  await lab.run("service", "rm", "slow");
+  await lab.run("node", "update", "--availability", "active", drained);
+  await lab.run("swarm", "update", "--dispatcher-heartbeat", "1s");
+});
+
 test("containers keep running when a worker is promoted and the leader is demoted", async () => {
   const before = await lab.untilRunning("web", 4);
   assert.equal(await lab.run("node", "promote", "w1"), "Node w1 promoted to a manager in the swarm.\n");

@@ -1,6 +1,5 @@
 // `tsswarm stats`: polls containers' resource usage once a second. Newly started containers are added to the table.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
@@ -42,7 +41,7 @@ export function addStats(command: Command, context: Context): void {
       const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
       let before = await sampled(context, refs, flags);
       do {
-        await sleep(EVERY_MS, undefined, { signal: context.signal }).catch(() => context.signal.throwIfAborted());
+        await context.clock.sleep(EVERY_MS, context.signal);
         const now = await sampled(context, refs, flags);
         const rows: Row[] = [];
         for (const [ref, sample] of now)

@@ -1,20 +1,22 @@
 // `tsswarm node`: defines the subcommands and their flags.
 
 import type { Command } from "commander";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { nodeJson } from "../../docker/json/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, addSwitch, collect, collectFilter } from "../options.ts";
+import { FORMAT_HELP, addSwitch, collect, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { type TaskListOptions, printTasks } from "../service/tasks.ts";
 import { addStats } from "../stats/flags.ts";
 import { type AddOptions, addFlags } from "./add/options.ts";
 import { drain } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
-import { listNodeTasks } from "./ps.ts";
-import { tunnelEntries } from "./tunnel.ts";
 import { changeRoles, update } from "./update.ts";
 
 export function addNode(command: Command, context: Context, words?: readonly string[]): void {
@@ -133,4 +135,33 @@ export function addNode(command: Command, context: Context, words?: readonly str
         print(context, ref);
       });
     });
+}
+
+/** How each node is reached in the tunnel, by ID. Only the leader knows. Empty while no network is encrypted. */
+async function tunnelEntries(context: Context): Promise<ReadonlyMap<string, TunnelEntry | undefined>> {
+  try {
+    const { nodes } = await (await context.control()).getTunnel({}, { signal: context.signal });
+    return new Map(nodes.map(({ entry, nodeId }) => [nodeId, entry]));
+  } catch (error) {
+    // An older leader lacks this call, and so does the history that --at reads.
+    if (isSwarmError(error, "FailedPrecondition", "InvalidArgument")) return new Map();
+    throw error;
+  }
+}
+
+async function listNodeTasks(
+  context: Context,
+  options: TaskListOptions & { readonly refs: readonly string[] },
+): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  const ids: string[] = [];
+  await forEachRef(context, options.refs, async (ref) => {
+    const node = await control.getNode({ ref: await nodeRef(context, ref) }, { signal });
+    ids.push(node.id);
+  });
+  if (ids.length === 0) return;
+  const filters = [...filtersOf(options.filter), { key: "node", values: ids }];
+  const { tasks } = await collectPages(control.listTasks({ filters }, { signal }));
+  await printTasks(context, tasks, options);
 }

@@ -4,7 +4,8 @@ import type { Command } from "commander";
 import { ROUTE_MAINTENANCE } from "../../../proto/model/routes/features.ts";
 import { requireFeature } from "../../client/compatibility.ts";
 import { setRouteMaintenance } from "../../client/operations/route/maintenance.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print } from "../context.ts";
+import { printing } from "../progress.ts";
 import { forEachRef } from "../refs.ts";
 
 const MODES = {
@@ -22,7 +23,7 @@ export function addMaintenance(parent: Command, context: Context): void {
       .action(async (refs: readonly string[]) => {
         await requireFeature(context, ROUTE_MAINTENANCE);
         await forEachRef(context, refs, async (ref) => {
-          await setRouteMaintenance(context, { ref, enabled: mode === "on" }, ({ message }) => warn(context, message));
+          await setRouteMaintenance(context, { ref, enabled: mode === "on" }, printing(context));
           print(context, ref);
         });
       });

@@ -1,5 +1,6 @@
 // `tsswarm secret set` and `config set`: stores the new content, then waits for the services that the managers update.
 
+import { childSignal } from "../../../proto/base/abort.ts";
 import { count } from "../../../proto/base/count.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -31,7 +32,11 @@ export async function setContent(context: Context, request: SetFileRequest, opti
   if (detach) return;
   const watches = new Semaphore(WATCHES_MAX);
   const shown = { quiet, isAlone: serviceIds.length === 1 };
-  await Promise.all(serviceIds.map((id) => watches.run(() => waitFor(context, id, shown), context.signal)));
+  // If contact is lost, the other waits must not keep the process alive with their retries.
+  const waits = childSignal(context.signal);
+  const each = { ...context, signal: waits.signal };
+  const all = serviceIds.map((id) => watches.run(() => waitFor(each, id, shown), waits.signal));
+  await Promise.all(all).finally(() => waits.abort());
 }
 
 async function waitFor(

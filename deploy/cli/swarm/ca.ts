@@ -4,17 +4,27 @@ import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
-import type { Cluster } from "../../../proto/gen/objects.ts";
+import { RootRotation_Phase as Phase } from "../../../proto/gen/ca-rotation.ts";
+import { type Cluster, NodeStatus_State, type RootCa } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
-import { normalizeCluster } from "../../../proto/model/objects.ts";
+import { hasCaughtUp, targetRoot } from "../../../proto/model/ca-rotation.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import { type NormalizedNode, normalizeCluster } from "../../../proto/model/objects.ts";
 import { rotateCa } from "../../client/operations/swarm/ca.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
 import { addUnsupportedFlags, validatedBy } from "../options.ts";
 import { Screen } from "../screen.ts";
 import { readContent } from "../secrets/content.ts";
-import { progressLines } from "./ca-progress.ts";
 import { changedCluster } from "./update.ts";
+
+const NODES_SHOWN_MAX = 15;
+
+const STEPS: Readonly<Record<number, string>> = {
+  [Phase.TRUST]: "1/3 trusting the new root",
+  [Phase.ISSUE]: "2/3 renewing certificates",
+  [Phase.RETIRE]: "3/3 dropping the old root",
+};
 
 interface CaOptions {
   readonly rotate?: boolean;
@@ -99,4 +109,24 @@ async function rotateUserCa(context: Context): Promise<void> {
 
 function rootPem(cluster: Cluster): string {
   return Buffer.from(normalizeCluster(cluster).rootCa.caCertPem).toString().trim();
+}
+
+function progressLines(rootCa: RootCa, nodes: readonly NormalizedNode[]): readonly string[] {
+  const digest = `desired root digest: ${targetRoot(rootCa).caDigest}`;
+  const step = STEPS[rootCa.rotation?.phase ?? -1];
+  if (step === undefined) return [digest, `rotated: ${nodes.length}/${nodes.length} nodes`];
+  const waiting = nodes.filter((node) => !hasCaughtUp(node, rootCa));
+  const lines = waiting.map((node) => `  ${nodeName(node)}: ${stateOf(node)}`).sort();
+  const more = lines.length > NODES_SHOWN_MAX ? [`  and ${lines.length - NODES_SHOWN_MAX} more`] : [];
+  return [
+    digest,
+    `${step}: ${nodes.length - waiting.length}/${nodes.length} nodes`,
+    ...lines.slice(0, NODES_SHOWN_MAX),
+    ...more,
+  ];
+}
+
+function stateOf({ status }: NormalizedNode): string {
+  if (status.state === NodeStatus_State.READY) return "in progress";
+  return "not connected; start it, or remove it with `tsswarm node rm`";
 }

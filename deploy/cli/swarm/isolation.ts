@@ -1,7 +1,7 @@
 // Explains what `swarm update --network-isolation` changed.
 
-import type { Node } from "../../../proto/gen/objects.ts";
 import { unisolatedNodesWarning } from "../../../proto/model/network/isolation.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 
 const ON = [
@@ -21,7 +21,6 @@ export async function reportIsolation(context: Context, isOn: boolean): Promise<
 
 export async function olderNodesWarning(context: Context): Promise<string | undefined> {
   const control = await context.control();
-  const nodes: Node[] = [];
-  for await (const part of control.listNodes({ filters: [] }, { signal: context.signal })) nodes.push(...part.nodes);
+  const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
   return unisolatedNodesWarning(nodes);
 }

@@ -1,6 +1,8 @@
 // The --router-* flags of `swarm init` and `swarm update`, and --dashboard-route.
 
 import type { Command } from "commander";
+import { equalValues } from "../../../proto/base/equal.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { type RouteConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
@@ -8,12 +10,12 @@ import { redirectsOf, routeName } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseDashboardRoute, parseRoute, parseRouteName } from "../../../proto/model/routes/text.ts";
 import { parseRange } from "../../../proto/model/routes/validate.ts";
 import { parseConstraint } from "../../../proto/model/service/constraint.ts";
-import { equalValues } from "../../../proto/base/equal.ts";
-import { invalid } from "../../../proto/base/errors.ts";
-import { fetchRouting } from "../../client/queries/routes.ts";
+import { retry } from "../../client/follow.ts";
 import { untilApplied } from "../../client/operations/route/wait.ts";
+import { fetchRouting } from "../../client/queries/routes.ts";
 import { type Context, warn } from "../context.ts";
 import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
+import { printing } from "../progress.ts";
 
 export interface RouterOptions {
   readonly routerConstraintAdd?: readonly string[];
@@ -112,10 +114,10 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
 /** Waits for the routers, if the cluster has routes. Throws FailedPrecondition if one cannot use the new settings. */
 export async function untilRouterFlagsApplied(context: Context, options: RouterOptions): Promise<void> {
   if (routerFlagsOf(options) === undefined) return;
-  const { routers, sites } = await fetchRouting(context, []);
+  const { routers, sites } = await retry(context, () => fetchRouting(context, []));
   if (routers.length === 0) warn(context, "WARNING: no node matches the router constraints, so no route is served");
   else if (sites[0] !== undefined)
-    await untilApplied(context, { serviceIds: [sites[0].route.serviceId] }, ({ message }) => warn(context, message));
+    await untilApplied(context, { serviceIds: [sites[0].route.serviceId] }, printing(context));
 }
 
 function changedRedirects(before: RouterConfig, options: RouterOptions): RouterConfig["redirects"] {

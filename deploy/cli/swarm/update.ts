@@ -8,6 +8,7 @@ import { changedPools, printPools } from "../../../proto/model/network/pools.ts"
 import { checkRequests } from "../../client/compatibility.ts";
 import { untilServed } from "../../client/operations/route/wait.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
+import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
 import { type Context, print, warn } from "../context.ts";
 import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
 import { showProgress } from "../service/progress.ts";
@@ -21,7 +22,6 @@ import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 import { type RouterOptions, addRouterFlags, changedRouter, untilRouterFlagsApplied } from "./router.ts";
-import { UNSUPPORTED_SETTINGS } from "./unsupported.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
@@ -36,7 +36,7 @@ export function addSettings(command: Command): Command {
   addDefaultLogFlags(command);
   addRouterFlags(command);
   addAcmeFlags(command);
-  return addWebhookFlags(addUnsupportedFlags(command, UNSUPPORTED_SETTINGS))
+  return addWebhookFlags(addUnsupportedFlags(command, { "--external-ca <value>": NO_CA }))
     .option(
       "--cert-expiry <duration>",
       "Validity period for node certificates (ns|us|ms|s|m|h) (default 2160h0m0s)",

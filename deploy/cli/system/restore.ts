@@ -4,7 +4,10 @@ import type { Command } from "commander";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
+import { isDirect } from "../../../proto/model/network/driver.ts";
+import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { retry } from "../../client/follow.ts";
 import { restoreStatus, untilNodesReported, untilRestoreApplied } from "../../client/operations/system.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -13,7 +16,6 @@ import { warnOfUnconfirmedUsers } from "../user/unconfirmed.ts";
 import { addLocationFlags } from "../volume/backups/location.ts";
 import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
-import { warnOfLostEncryption } from "./restore-encryption.ts";
 import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
 
@@ -136,5 +138,23 @@ async function apply(context: Context): Promise<void> {
   throw new SwarmError(
     "DeadlineExceeded",
     `the backup is still being applied: start or remove the nodes that are down, and follow it with ${STATUS_COMMAND}`,
+  );
+}
+
+/**
+ * Only the nodes know whether --encrypt-data-path was turned on after the backup, and their reports keep it on only
+ * during a hold, in a cluster without a direct network.
+ */
+async function warnOfLostEncryption(context: Context, { isHeld }: { readonly isHeld: boolean }): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  if ((await control.getCluster({}, { signal })).spec?.encryptDataPath === true) return;
+  const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal }));
+  const direct = networks.map(normalizeNetwork).flatMap(({ spec }) => (isDirect(spec) ? [spec.name] : []));
+  if (isHeld && direct.length === 0) return;
+  const first = direct.length === 0 ? "" : `remove the direct networks (${direct.join(", ")}) and `;
+  warn(
+    context,
+    `WARNING: --encrypt-data-path is off, as in the backup. If you turned it on later, ${first}run 'tsswarm swarm update --encrypt-data-path' again.`,
   );
 }

@@ -3,7 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 
-export function skippingClock(): Clock {
+export function skippingClock(onSkip?: (nowMs: number) => void): Clock {
   let nowMs = 0;
   const timers = new Set<{ readonly atMs: number; readonly action: () => void }>();
   const fireNext = (): void => {
@@ -11,6 +11,7 @@ export function skippingClock(): Clock {
     if (next === undefined) return;
     timers.delete(next);
     nowMs = Math.max(nowMs, next.atMs);
+    onSkip?.(nowMs);
     next.action();
   };
   const after: Clock["after"] = (ms, action) => {

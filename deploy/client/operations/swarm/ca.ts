@@ -64,5 +64,7 @@ async function untilRotated(client: OperationClient, onProgress: OnProgress<CaPr
     if (cluster.rootCa.rotation === undefined) return cluster;
     if (elapsedMs < WAIT_MS) return undefined;
     throw new SwarmError("DeadlineExceeded", `some nodes have not caught up; ${RESUME}`);
+  }).catch((error: unknown) => {
+    throw signal.aborted ? new SwarmError("Cancelled", RESUME) : error;
   });
 }

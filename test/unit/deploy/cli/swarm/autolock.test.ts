@@ -9,6 +9,7 @@ test("a new key that cannot be read is reported as stored, with the command that
   const written: string[] = [];
   const context = {
     control: () => Promise.resolve({ getUnlockKey: () => Promise.reject(new Error("no leader")) }),
+    signal: new AbortController().signal,
     stderr: { write: (text: string) => written.push(text) },
   } as unknown as Context;
   await assert.rejects(reportAutolock(context), /no leader/);

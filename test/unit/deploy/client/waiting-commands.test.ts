@@ -1,0 +1,145 @@
+// Puts every command that waits for the cluster through a leader change, outages and Ctrl-C.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { type TestContext, test } from "node:test";
+import { cannotConnect, daemonError } from "../../../../deploy/client/errors.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { FakeSshHost } from "../../../support/cli/fake-ssh-host.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
+import { skippingClock } from "../../../support/cli/skipping-clock.ts";
+import { type Script, WaitingDaemon } from "../../../support/cli/waiting-daemon.ts";
+import { readSources } from "../../../support/source-tree.ts";
+
+/** On Ctrl-C, a command either succeeds and says that the work continues, as Docker's do, or fails. */
+type Row = readonly [command: string, onInterrupt: "detaches" | "fails", ...usersOfFollow: string[]];
+
+const ROWS: readonly Row[] = [
+  ["service create --no-resolve-image web:1", "detaches", "service/converge"],
+  ["service update --force web", "detaches"],
+  ["service scale web=1", "detaches"],
+  ["service rollback web", "detaches"],
+  ["service resume web", "detaches"],
+  ["service promote web", "detaches"],
+  ["route maintenance on example.com", "fails", "route/wait"],
+  ["stack deploy --resolve-image never -c - shop", "fails", "stack/deploy", "stack/older-managers"],
+  ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
+  ["stack rm shop", "fails", "stack/stop"],
+  ["stack cancel shop", "fails"],
+  ["secret set key -", "fails", "set-file", "cli/secrets/set"],
+  ["config set key -", "fails"],
+  ["node drain --wait w1", "detaches", "node/drain-wait"],
+  ["node drain --wait edge", "detaches", "node/drain-routers"],
+  ["node drain --wait --move-volumes w1", "detaches"],
+  ["node add host", "fails", "node/verify"],
+  ["volume move data w2", "detaches", "volume/move"],
+  ["volume failover data", "fails", "volume/failover"],
+  ["volume backup data", "fails", "volume/backup"],
+  ["volume restore data", "fails"],
+  ["volume restore --all", "fails"],
+  ["volume restore --test data", "fails"],
+  ["swarm ca --rotate", "fails", "swarm/ca"],
+  ["swarm tunnel-key --rotate", "detaches", "swarm/tunnel"],
+  ["swarm unlock-key --rotate", "fails", "swarm/autolock", "cli/swarm/autolock"],
+  ["swarm update --autolock", "fails"],
+  ["swarm update --encrypt-data-path", "detaches"],
+  ["swarm update --router-http-port 8080", "fails", "cli/swarm/router"],
+  ["system restore -", "fails", "system", "cli/system/restore"],
+  ["system restore --apply", "fails"],
+  ["system recover", "fails", "cli/system/recover/command"],
+];
+
+const NO_DAEMON = cannotConnect("/run/tsswarm.sock", "ENOENT");
+const NO_LEADER = daemonError("Unavailable", "there is no leader");
+const ELECTION = (["Unavailable", "NotLeader", "DeadlineExceeded", "Cancelled", "Internal"] as const).map((code) =>
+  daemonError(code, "the leader changed"),
+);
+const input = (): Readable => Readable.from([Buffer.from("services: { web: { image: 'web:1' } }")]);
+
+const SURVIVED: Readonly<Record<string, Omit<Script, "clock">>> = {
+  "a leader change": { errors: ELECTION, outageFromMs: 1_000, outageUntilMs: 3_000, doneMs: 4_000 },
+  "a leader change right after the write": { errors: ELECTION, outageFromMs: 0, outageUntilMs: 3_000, doneMs: 2_000 },
+  // With the time around it, this outage is longer than the usual limit on a wait without progress.
+  "a restart": { errors: [NO_DAEMON], endsCleanly: true, outageFromMs: 1_000, outageUntilMs: 59_000, doneMs: 63_000 },
+};
+
+function memberHost(t: TestContext): FakeSshHost {
+  const host = new FakeSshHost(t);
+  host.preinstall("0.3.0");
+  host.write("running");
+  host.write("swarm", '{"LocalNodeState":"active","NodeID":"w1","Cluster":{"ID":"cluster1"}}');
+  return host;
+}
+
+async function run(t: TestContext, command: string, script: Omit<Script, "clock">, interruptMs = Infinity) {
+  const interrupt = new AbortController();
+  const clock = skippingClock((nowMs) => {
+    if (nowMs >= interruptMs) interrupt.abort(new SwarmError("Cancelled", "interrupted"));
+  });
+  const daemon = new WaitingDaemon({ ...script, clock });
+  const env = command.startsWith("node add") ? memberHost(t).env : {};
+  const setup = { ...daemon.clients(), clock, env, stdin: input(), signal: interrupt.signal };
+  const outcome = await runCommand(command.split(" "), setup);
+  assert.ok(daemon.writes.length <= 1, `it wrote more than once: ${daemon.writes.join()}`);
+  return { ...outcome, failures: daemon.failures, tookMs: clock.now() };
+}
+
+for (const [command, onInterrupt] of ROWS) {
+  for (const [event, script] of Object.entries(SURVIVED))
+    test(`${command} outlasts ${event}`, async (t) => {
+      const { code, err, failures, tookMs } = await run(t, command, script);
+      assert.equal(code, 0, err);
+      assert.ok(failures >= script.errors.length && tookMs >= script.doneMs, `${failures} failures in ${tookMs} ms`);
+    });
+
+  const lasting = { errors: [NO_LEADER], outageFromMs: 2_000, outageUntilMs: Infinity, doneMs: Infinity };
+
+  test(`${command} fails in a lasting outage`, async (t) => {
+    const { code, err, tookMs } = await run(t, command, lasting, 700_000);
+    assert.equal(code, 1);
+    assert.match(err, /there is no leader|lost contact with the managers|the managers did not confirm/);
+    assert.ok(tookMs >= 60_000 && tookMs < 700_000, `${tookMs} ms`);
+  });
+
+  test(`${command} ${onInterrupt} on Ctrl-C, also during an outage`, async (t) => {
+    for (const interruptMs of [1_000, 4_000]) {
+      const { code, err, out, tookMs } = await run(t, command, lasting, interruptMs);
+      assert.equal(code, onInterrupt === "detaches" ? 0 : 1, err);
+      if (onInterrupt === "detaches") assert.match(out, /Operation continuing in background\.\nUse .*\n$/);
+      else assert.match(err, /^(interrupted|the rotation continues.*)$/m);
+      assert.ok(tookMs < interruptMs + 500, `${tookMs} ms`);
+    }
+  });
+
+  test(`${command} fails at once without a daemon`, async () => {
+    const clock = skippingClock();
+    const script = { errors: [NO_DAEMON], outageFromMs: 0, outageUntilMs: Infinity, doneMs: 0 };
+    const daemon = new WaitingDaemon({ ...script, clock: { ...clock, now: () => 1 } });
+    const { code, err } = await runCommand(command.split(" "), { ...daemon.clients(), clock, stdin: input() });
+    assert.match(err, /Cannot connect to the tsswarm daemon/);
+    assert.deepEqual([code, clock.now()], [1, 0]);
+  });
+}
+
+test("a watch that fell behind is opened again, and a rejected one is not", async (t) => {
+  const script = { outageFromMs: 1_000, outageUntilMs: 1_100, doneMs: 2_000 };
+  const drain = (error: Error) => run(t, "node drain --wait w1", { ...script, errors: [error] });
+  assert.equal((await drain(daemonError("ResourceExhausted", "too slow"))).code, 0);
+  assert.match((await drain(daemonError("PermissionDenied", "the user was removed"))).err, /the user was removed/);
+});
+
+test("secret set gives up if the new version reaches no service", async (t) => {
+  const script = { errors: [], outageFromMs: 0, outageUntilMs: 0, doneMs: Infinity };
+  const { code, err, tookMs } = await run(t, "secret set key -", script, 100_000);
+  assert.deepEqual([code, tookMs], [1, 60_000]);
+  assert.match(err, /is saved, but has not reached 1 service/);
+});
+
+test("every file that waits through follow.ts has a row", () => {
+  const users = readSources(/^deploy\/(cli|client)\/.*\.ts$/)
+    .filter(({ text }) =>
+      /\b(follow|poll|retry|watch)\b[^;]*\} from "[^"]*\/follow\.ts"/.test(text.replace(/^\/\/.*/gm, "")),
+    )
+    .map(({ path }) => path.replace(/^deploy\/(client\/operations\/)?|\.ts$/g, ""));
+  assert.deepEqual(users.sort(), ROWS.flatMap(([, , ...files]) => files).sort());
+});
