@@ -17,6 +17,8 @@ const STALLED_MS = 60_000;
  * frees.
  */
 const STUCK_MS = 3_000;
+/** A new leader places no task on a node until it has reconnected, which agents try at least every 8 s. */
+const RECONNECT_MS = 12_000;
 /** Obstacles are shown after this long without progress. */
 const QUIET_MS = 1_000;
 const LINES_MAX = 20;
@@ -45,8 +47,10 @@ export async function untilDrained(
   const tasks = new Map<string, NormalizedTask>();
   let last: { readonly progress: string; readonly sinceMs: number; extraMs?: number } | undefined;
   let total = 0;
+  let graceEndMs = 0;
   const outageError = lostContact('the drain continues when they are back: see "tsswarm node ps"');
   await watch(client, { kinds: ["task"], tickMs: QUIET_MS / 2, outageError }, async (update, elapsedMs) => {
+    if (update.isSnapshot && last !== undefined) graceEndMs = elapsedMs + RECONNECT_MS;
     applyChanges(tasks, update, names);
     const view = drainView(names, [...tasks.values()], force);
     if (last?.progress !== view.progress) last = { progress: view.progress, sinceMs: elapsedMs };
@@ -62,7 +66,7 @@ export async function untilDrained(
       onProgress({ kind: "warning", message: forcedText(view) });
       return true;
     }
-    if (quietMs < (view.isStuck ? STUCK_MS : STALLED_MS)) return undefined;
+    if (quietMs < (view.isStuck && elapsedMs >= graceEndMs ? STUCK_MS : STALLED_MS)) return undefined;
     last.extraMs ??= await retry(client, () => longestWaitMs(client, view), { outageError });
     if (view.isStuck || quietMs >= STALLED_MS + last.extraMs) throw failure(view, [...names.values()]);
     return undefined;
