@@ -1,7 +1,7 @@
 // Reads /etc/tsswarm/daemon.json, and names the key for each daemon flag.
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
-import { errorText, invalid } from "../proto/base/errors.ts";
+import { errorText, hasErrno, invalid } from "../proto/base/errors.ts";
 import { type Json, asObject, parseConfig } from "./docker/credentials/config-file.ts";
 
 export const DEFAULT_STATE_DIR = "/var/lib/tsswarm";
@@ -45,8 +45,7 @@ export function readConfigFile(path: string): ConfigFile {
     const text = path === "" ? "" : readText(path);
     return { path, settings: text.trim() === "" ? {} : asObject(parseConfig(text), "the content") };
   } catch (error) {
-    if (path === DEFAULT_CONFIG_FILE && (error as NodeJS.ErrnoException).code === "ENOENT")
-      return { path, settings: {} };
+    if (path === DEFAULT_CONFIG_FILE && hasErrno(error, "ENOENT")) return { path, settings: {} };
     throw invalid(`cannot read ${path}: ${errorText(error)}`);
   }
 }

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../proto/base/errors.ts";
 import { defaultSupervisorPath } from "./binaries.ts";
 import { lockFile } from "./file-lock.ts";
 
@@ -42,6 +42,6 @@ export function signalProcess(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    if (!hasErrno(error, "ESRCH")) throw error;
   }
 }

@@ -1,5 +1,6 @@
 // Reads the host's hosts file and resolver configuration.
 
+import { hasErrno } from "../../proto/base/errors.ts";
 import { readStart } from "../../proto/base/small-file.ts";
 import { parseResolvConf } from "./etc-files.ts";
 
@@ -15,7 +16,7 @@ export async function readBounded(path: string): Promise<string> {
     return (await readStart(path, FILE_BYTES_MAX)).toString("utf8");
   } catch (error) {
     // The host has no resolver configuration.
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
+    if (hasErrno(error, "ENOENT")) return "";
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { openCgroups } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { errorText } from "../../proto/base/errors.ts";
+import { errorText, hasErrno } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
 const CONTAINER_ID = /^[0-9a-f]{64}$/;
@@ -59,7 +59,7 @@ function dirOf(pid: number): string | undefined {
     return /\0(\/.+)\/plan\0$/.exec(readFileSync(`/proc/${parent}/cmdline`, "utf8"))?.[1];
   } catch (error) {
     // The process has just exited.
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    if (hasErrno(error, "ENOENT", "ESRCH")) return undefined;
     throw error;
   }
 }

@@ -4,7 +4,7 @@
 import { chmod, mkdir, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
 import type { Strict } from "../../proto/model/strict.ts";
 import { cdiDevices, withCdiEdits } from "./cdi/apply.ts";
@@ -158,7 +158,7 @@ export async function checkBindSource({ type, source, bindCreateSrc }: Mount): P
   try {
     await stat(source);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT")
+    if (!hasErrno(error, "ENOENT"))
       throw new SwarmError("FailedPrecondition", `cannot read bind source ${source}: ${errorText(error)}`);
     if (!bindCreateSrc)
       throw new SwarmError(

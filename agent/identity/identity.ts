@@ -3,7 +3,7 @@
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -199,8 +199,7 @@ export class NodeIdentity {
     const { clock, random, logger } = this.#options;
     const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     const until = (): string => new Date(this.info.expiresAtMs).toISOString();
-    const retryIf = (error: unknown): boolean =>
-      isSwarmError(error) || (error as NodeJS.ErrnoException).code !== undefined;
+    const retryIf = (error: unknown): boolean => isSwarmError(error) || errnoOf(error) !== undefined;
     const onRetry = (error: unknown): void => {
       const level = clock.now() > this.info.expiresAtMs ? "error" : "warn";
       logger[level]("failed to renew the node certificate", { until: until(), error: errorText(error) });

@@ -5,7 +5,7 @@ import { mkdir, readFile, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
-import { errorText } from "../../proto/base/errors.ts";
+import { errorText, hasErrno } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Capsule, type CapsulesOpen } from "../../proto/gen/streams.ts";
 import { matchesCapsuleQuery } from "../../proto/model/monitoring/capsules.ts";
@@ -100,7 +100,7 @@ export class CapsuleStore {
     try {
       return (await readdir(this.#options.dir)).filter((name) => NAME.test(name)).sort();
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+      if (hasErrno(error, "ENOENT")) return [];
       throw error;
     }
   }
@@ -110,7 +110,7 @@ export class CapsuleStore {
       return Capsule.decode(await readFile(join(this.#options.dir, name)));
     } catch (error) {
       // The file may have been evicted in the meantime.
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT")
+      if (!hasErrno(error, "ENOENT"))
         this.#options.logger.warn("failed to read a task's capsule", { file: name, error: errorText(error) });
       return undefined;
     }

@@ -1,7 +1,7 @@
 // Chooses the storage behind a volume from its record: a directory, a mounted file system, btrfs or a plugin.
 
 import { join } from "node:path";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
 import { volumeMount } from "../../proto/model/volume/volume.ts";
 import { type VolumeContent, isEmpty } from "./content.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
@@ -37,7 +37,7 @@ const DIRECTORY: VolumeBackend = {
   hasData: ({ path }) =>
     isEmpty(join(path, DATA)).then(
       (empty) => !empty,
-      (error: unknown) => (error as NodeJS.ErrnoException).code !== "ENOENT",
+      (error: unknown) => !hasErrno(error, "ENOENT"),
     ),
 };
 

@@ -9,7 +9,7 @@ import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -208,7 +208,7 @@ export class VolumeCatalog {
 }
 
 export function creationError(error: unknown, path: string): unknown {
-  const { code } = error as NodeJS.ErrnoException;
+  const code = errnoOf(error);
   if (code !== "ENOTEMPTY" && code !== "EEXIST") return wrapDiskFullError(error, path);
   return new SwarmError(
     "FailedPrecondition",

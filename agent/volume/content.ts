@@ -7,7 +7,7 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
 import { MS_RDONLY, isBlockDevice, volumeMount } from "../../proto/model/volume/volume.ts";
 import { withServerAddress } from "./file-server.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
@@ -123,7 +123,7 @@ export async function exists(path: string): Promise<boolean> {
     await lstat(path);
     return true;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    if (hasErrno(error, "ENOENT")) return false;
     throw error;
   }
 }

@@ -4,6 +4,7 @@
 import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
+import { hasErrno } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
 
 export interface VolumeRecord {
@@ -100,7 +101,7 @@ export async function hasDataDir(path: string): Promise<boolean> {
   try {
     return (await stat(join(path, DATA))).isDirectory();
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    if (hasErrno(error, "ENOENT")) return false;
     throw error;
   }
 }
@@ -112,7 +113,7 @@ export async function readVolume(path: string): Promise<VolumeRecord | "damaged"
   try {
     return (await readJsonFile(join(path, FILE), { decode })) ?? "damaged";
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOTDIR") return "damaged";
+    if (hasErrno(error, "ENOTDIR")) return "damaged";
     throw error;
   }
 }

@@ -2,6 +2,7 @@
 
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
+import { errnoOf } from "../../proto/base/errors.ts";
 
 /**
  * The total size of the files under `path`. Files that disappear during the scan, or whose path is too long, are not
@@ -19,7 +20,7 @@ export async function directoryBytes(path: string, signal: AbortSignal): Promise
         else if (entry.isFile()) bytes += (await lstat(inner)).size;
       }
     } catch (error) {
-      const { code = "" } = error as NodeJS.ErrnoException;
+      const code = errnoOf(error) ?? "";
       if (!["ENOENT", "ENOTDIR", "ENAMETOOLONG"].includes(code)) throw error;
     }
   }

@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSyn
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
 import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
@@ -159,7 +159,7 @@ function kill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    if (!hasErrno(error, "ESRCH")) throw error;
   }
 }
 
@@ -186,7 +186,7 @@ function readProc(path: string): string {
     return readFileSync(path, "utf8");
   } catch (error) {
     // The process exited after it was listed.
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+    if (hasErrno(error, "ENOENT", "ESRCH")) return "";
     throw new SwarmError("Internal", `cannot read ${path}: ${errorText(error)}`, { cause: error });
   }
 }
@@ -209,7 +209,7 @@ function linkOf(path: string): string {
   try {
     return readlinkSync(path);
   } catch (error) {
-    if (["ENOENT", "ESRCH", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+    if (hasErrno(error, "ENOENT", "ESRCH", "EACCES")) return "";
     throw error;
   }
 }
@@ -226,7 +226,7 @@ function threadsOf(pid: number): readonly string[] {
   try {
     return readdirSync(`/proc/${pid}/task`);
   } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
+    if (hasErrno(error, "ENOENT", "ESRCH")) return [];
     throw error;
   }
 }

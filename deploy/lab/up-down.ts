@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
 import { demoImage } from "./demo-image.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
@@ -70,6 +70,6 @@ async function removeIfEmpty(dir: string): Promise<void> {
   try {
     await rmdir(dir);
   } catch (error) {
-    if (!["ENOTEMPTY", "ENOENT", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!hasErrno(error, "ENOTEMPTY", "ENOENT", "EEXIST")) throw error;
   }
 }

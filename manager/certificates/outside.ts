@@ -2,6 +2,7 @@
 
 import { lookup } from "node:dns/promises";
 import type { Clock } from "../../proto/base/clock.ts";
+import { hasErrno } from "../../proto/base/errors.ts";
 import { AcmeError, type AcmeHttp } from "./acme.ts";
 import { queryDns } from "./dns/query.ts";
 import type { IssuerOptions } from "./issuer.ts";
@@ -22,7 +23,7 @@ export function outside(
       try {
         return (await lookup(host, { all: true })).map(({ address }) => address);
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ENOTFOUND") return [];
+        if (hasErrno(error, "ENOTFOUND")) return [];
         throw error;
       }
     },

@@ -3,17 +3,13 @@
 import { mkdirSync, readFileSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
 
 /** The depth limit for walking child cgroups. The kernel sets none, so a container could nest them without end. */
 const DEPTH_MAX = 32;
 /** How long a removal waits for killed processes to exit. */
 const REMOVE_WAIT_MS = 10_000;
 const REMOVE_STEP_MAX_MS = 50;
-
-export function errnoOf(error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
-}
 
 /** Returns the content without its trailing newline, or undefined if the file or controller is missing. */
 export function readControl(dir: string, file: string): string | undefined {

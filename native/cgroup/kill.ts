@@ -2,8 +2,7 @@
 
 import { kill } from "node:process";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
-import { errnoOf } from "./files.ts";
+import { SwarmError, errnoOf } from "../../proto/base/errors.ts";
 import type { Cgroup } from "./types.ts";
 
 /** Each round kills the processes that the previous one missed. The caller must freeze a process that forks faster. */

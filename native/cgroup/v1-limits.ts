@@ -1,6 +1,6 @@
 // Writes OCI resource limits to cgroup v1 files in the order that the kernel requires.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
 import { readControl, readNumber, writeControl } from "./files.ts";
 import type { CgroupLayout } from "./types.ts";
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
@@ -53,7 +53,7 @@ function setQuota(dir: string, cpu: NonNullable<SpecResources["cpu"]>): void {
   try {
     for (const [file, value] of steps) writeControl(dir, file, String(value));
   } catch (error) {
-    if (!(error instanceof SwarmError) || error.details["errno"] !== "EINVAL" || steps.length < 2) throw error;
+    if (!hasErrno(error, "EINVAL") || steps.length < 2) throw error;
     for (const [file, value] of [...steps].reverse()) writeControl(dir, file, String(value));
   }
 }

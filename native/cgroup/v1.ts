@@ -4,10 +4,9 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf } from "../../proto/base/errors.ts";
 import {
   childCgroups,
-  errnoOf,
   cgroupTree,
   createCgroupDir,
   processesIn,

@@ -5,7 +5,7 @@ import { existsSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { assert, defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
 import {
   childCgroups,
   createCgroupDir,
@@ -90,7 +90,7 @@ function enableControllers(dir: string, needed: readonly string[]): void {
       writeControl(dir, "cgroup.subtree_control", `+${controller}`);
     } catch (error) {
       if (!isNeeded) continue;
-      if (!(error instanceof SwarmError) || error.details["errno"] !== "EBUSY") throw error;
+      if (!hasErrno(error, "EBUSY")) throw error;
       throw new SwarmError(
         "FailedPrecondition",
         `cannot enable controllers in cgroup ${dir} because it contains processes; use a cgroup parent without processes`,

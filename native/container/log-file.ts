@@ -1,6 +1,7 @@
 // Opens a container's log files, even while the shim rotates them, and reads their records forward or backward.
 
 import { type FileHandle, open, stat } from "node:fs/promises";
+import { hasErrno } from "../../proto/base/errors.ts";
 
 import { HEAD_BYTES, LOG_ATTRS_BYTES_MAX, firstNumber } from "./log-line.ts";
 
@@ -111,7 +112,7 @@ async function inodeOf(path: string): Promise<number | undefined> {
   try {
     return (await stat(path)).ino;
   } catch (error) {
-    if (isMissing(error)) return undefined;
+    if (hasErrno(error, "ENOENT")) return undefined;
     throw error;
   }
 }
@@ -122,7 +123,7 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
   try {
     handle = await open(path, "r");
   } catch (error) {
-    if (isMissing(error)) return "missing";
+    if (hasErrno(error, "ENOENT")) return "missing";
     throw error;
   }
   const head = Buffer.alloc(HEAD_BYTES);
@@ -162,8 +163,4 @@ export async function openFrom(path: string, expected: number): Promise<LogFile 
 
 export async function closeAll(files: readonly LogFile[]): Promise<void> {
   await Promise.all(files.map((file) => file.close()));
-}
-
-function isMissing(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException).code === "ENOENT";
 }

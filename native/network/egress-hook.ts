@@ -1,7 +1,7 @@
 // Detects a kernel without the netfilter egress hook (before Linux 5.16), and explains it. The routing mesh needs the
 // hook to route the replies of published ports. Everything else works without it.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { hasErrno, isSwarmError } from "../../proto/base/errors.ts";
 import type { NetlinkMessage } from "./netlink-bytes.ts";
 import type { NetworkWorker } from "./network.ts";
 import { DEVICE_HOOK, FAMILY_NETDEV, addDeviceChain } from "./nftables-sets.ts";
@@ -23,7 +23,7 @@ export function egressHookProbe(): readonly NetlinkMessage[] {
 /** Whether the probe failed because of the hook, rather than for another reason such as missing privileges. */
 export function isEgressHookError(error: unknown): boolean {
   // Node lists the number of EOPNOTSUPP under both names.
-  return isSwarmError(error) && ["EOPNOTSUPP", "ENOTSUP"].includes(error.details["errno"] ?? "");
+  return hasErrno(error, "EOPNOTSUPP", "ENOTSUP");
 }
 
 /** Returns false if the probe cannot tell, and leaves the problem to the operation that meets it. */

@@ -3,7 +3,7 @@
 
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, isSwarmError } from "../../proto/base/errors.ts";
 import { type NetlinkBatch, answersOf, collectReplies, encodeBatch } from "./netlink-batch.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-replies.ts";
@@ -137,7 +137,7 @@ export class NetworkWorker {
     try {
       return await this.#open({}, [socketArguments({ ...port, family: "v4" })], (fd) => bindHeldPort(fd, port));
     } catch (error) {
-      if (isSwarmError(error) && error.details["errno"] === "EPROTONOSUPPORT") return undefined;
+      if (hasErrno(error, "EPROTONOSUPPORT")) return undefined;
       throw error;
     }
   }

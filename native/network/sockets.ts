@@ -1,7 +1,7 @@
 // Configures and binds the sockets that the network thread opens. A socket stays in the network namespace where it was
 // opened, whichever thread uses it.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { hasErrno } from "../../proto/base/errors.ts";
 import { check, libc } from "../ffi.ts";
 import { ipBytes } from "../../proto/base/ip.ts";
 
@@ -152,7 +152,7 @@ function bindPreferred(fd: number, address: string, port: number): number {
   try {
     return bindTo(fd, address, port);
   } catch (error) {
-    if (isSwarmError(error) && error.details["errno"] === "EADDRINUSE") return bindTo(fd, address, 0);
+    if (hasErrno(error, "EADDRINUSE")) return bindTo(fd, address, 0);
     throw error;
   }
 }

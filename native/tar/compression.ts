@@ -2,7 +2,7 @@
 
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip, createZstdDecompress } from "node:zlib";
-import { errorText, SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
 import { decompressExternally, type ExternalCompression } from "./external-decompressor.ts";
 import { zstdFrames } from "./zstd-frames.ts";
 
@@ -92,7 +92,7 @@ async function* decompressWithZlib(
   try {
     for await (const chunk of decompressor) yield chunk as Buffer;
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? "";
+    const code = errnoOf(error) ?? "";
     if (!/^(Z_|ZSTD_)/.test(code)) throw error;
     throw new SwarmError(
       "InvalidArgument",

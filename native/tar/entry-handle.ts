@@ -3,7 +3,7 @@
 // Worker.
 
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readdirSync } from "node:fs";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
 import { type DirFd, O_PATH } from "./layer-syscalls.ts";
 
 /** One descriptor is open per level. */
@@ -33,7 +33,7 @@ export function openEntry(dir: DirFd, name: string): EntryHandle | undefined {
     };
   } catch (error) {
     if (fd !== undefined) closeSync(fd);
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    if (hasErrno(error, "ENOENT")) return undefined;
     throw error;
   }
 }

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { pipeline, Readable } from "node:stream";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
 
 export type ExternalCompression = "bzip2" | "xz";
 
@@ -57,7 +57,7 @@ export async function* decompressExternally(
 }
 
 function missing(compression: ExternalCompression, cause: unknown): SwarmError {
-  if ((cause as NodeJS.ErrnoException).code !== "ENOENT")
+  if (!hasErrno(cause, "ENOENT"))
     return new SwarmError("Internal", `failed to start ${compression}: ${errorText(cause)}`, { cause });
   return new SwarmError(
     "FailedPrecondition",

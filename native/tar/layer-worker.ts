@@ -6,7 +6,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
-import { SwarmError, errorData, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorData, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { decompress, CHUNK_BYTES } from "./compression.ts";
 import { collectChunks } from "./chunk-gc.ts";
 import { LayerApplier } from "./layer-applier.ts";
@@ -122,7 +122,7 @@ async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
 /** Converts node:fs errors, such as a full disk, to a SwarmError. */
 function toLayerError(error: unknown): SwarmError {
   if (isSwarmError(error)) return error;
-  const errno = (error as NodeJS.ErrnoException).code ?? "";
+  const errno = errnoOf(error) ?? "";
   const full = errno === "ENOSPC" || errno === "EDQUOT";
   return new SwarmError(full ? "ResourceExhausted" : "Internal", `failed to unpack layer: ${errorText(error)}`, {
     cause: error,

@@ -3,6 +3,7 @@
 
 import { lstat, mkdir, opendir, readdir, rename, rm, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { hasErrno } from "../../proto/base/errors.ts";
 
 const UNLINKS_MAX = 16;
 
@@ -11,7 +12,7 @@ export async function removeTree(path: string): Promise<void> {
   try {
     await rm(path, { recursive: true, force: true });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENAMETOOLONG") throw error;
+    if (!hasErrno(error, "ENAMETOOLONG")) throw error;
     await removeFlat(path);
   }
 }

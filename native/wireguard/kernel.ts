@@ -1,6 +1,6 @@
 // A device of the kernel's WireGuard.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { hasErrno } from "../../proto/base/errors.ts";
 import { familyOf, lookUpFamily } from "../network/generic-netlink.ts";
 import type { NetworkWorker } from "../network/network.ts";
 import { makeWireguard, namePattern } from "../network/rtnetlink-links.ts";
@@ -43,7 +43,7 @@ async function findFamily(worker: Pick<NetworkWorker, "run">): Promise<number | 
     const [reply = []] = await worker.run([{ protocol: "generic", messages: [lookUpFamily(FAMILY_NAME)] }]);
     return familyOf(reply);
   } catch (error) {
-    if (isSwarmError(error) && error.details["errno"] === "ENOENT") return undefined;
+    if (hasErrno(error, "ENOENT")) return undefined;
     throw error;
   }
 }

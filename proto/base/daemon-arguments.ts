@@ -3,7 +3,7 @@
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { writeAtomicBlocking } from "./durable.ts";
-import { SwarmError } from "./errors.ts";
+import { SwarmError, hasErrno } from "./errors.ts";
 import { linkAlias, rpcSocketOf } from "./socket-links.ts";
 
 /** If this environment variable is "1", the daemon stops all containers and exits. */
@@ -59,7 +59,7 @@ function commandLineOf(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8");
   } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+    if (hasErrno(error, "ENOENT", "ESRCH")) return "";
     throw error;
   }
 }

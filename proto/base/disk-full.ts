@@ -1,13 +1,13 @@
 // Recognizes and reports "disk full" errors.
 
-import { isSwarmError, SwarmError } from "./errors.ts";
+import { SwarmError, errnoOf } from "./errors.ts";
 
 /** The usage at which a node reports its disk as nearly full. Image garbage collection starts earlier. */
 export const NEARLY_FULL_PERCENT = 90;
 
 /** True if blocks, inodes or a quota are exhausted. */
 export function isDiskFull(error: unknown): boolean {
-  const errno = isSwarmError(error) ? error.details["errno"] : (error as NodeJS.ErrnoException).code;
+  const errno = errnoOf(error);
   return errno === "ENOSPC" || errno === "EDQUOT";
 }
 

@@ -91,3 +91,13 @@ export function unlessInvalid<T>(compute: () => T): T | undefined {
     throw error;
   }
 }
+
+/** The name of a system error, such as "ENOENT", whether Node or our native code reported it. */
+export function errnoOf(error: unknown): string | undefined {
+  const code = isSwarmError(error) ? error.details["errno"] : (error as { readonly code?: unknown } | undefined)?.code;
+  return typeof code === "string" ? code : undefined;
+}
+
+export function hasErrno(error: unknown, ...names: readonly string[]): boolean {
+  return names.some((name) => name === errnoOf(error));
+}

@@ -2,6 +2,7 @@
 // to fail, so matching has a time limit.
 
 import { runInNewContext } from "node:vm";
+import { hasErrno } from "./errors.ts";
 
 const MATCH_MS_MAX = 1_000;
 
@@ -38,7 +39,7 @@ export function matchingTexts(
   try {
     return runInNewContext("select()", { select }, { timeout: timeoutMs }) as ReadonlySet<string>;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+    if (!hasErrno(error, "ERR_SCRIPT_EXECUTION_TIMEOUT")) throw error;
     return undefined;
   }
 }

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { connect } from "node:tls";
 import { systemClock } from "../base/clock.ts";
+import { hasErrno } from "../base/errors.ts";
 import { LOCKED_CODE } from "../model/autolock/locked.ts";
 import { ROLE_UNITS } from "./tls.ts";
 
@@ -19,7 +20,7 @@ export async function probeLock(addr: string, signal: AbortSignal): Promise<bool
     await once(socket, "secureConnect", { signal });
     return false;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === LOCKED_CODE;
+    return hasErrno(error, LOCKED_CODE);
   } finally {
     cancel();
     socket.destroy();

@@ -3,7 +3,7 @@
 
 import { readFile, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { errorText, hasErrno, invalid } from "../../../proto/base/errors.ts";
 import { isCdiName } from "../../../proto/model/task/device.ts";
 import { type Fields, objectOf, objects, text } from "./edits.ts";
 
@@ -30,7 +30,7 @@ export async function readCdiCatalog(dirs: readonly string[]): Promise<CdiCatalo
   const devices = new Map<string, CdiDevice>();
   const problems: string[] = [];
   const skip = (path: string, error: unknown): readonly never[] => {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") problems.push(`${path}: ${errorText(error)}`);
+    if (!hasErrno(error, "ENOENT")) problems.push(`${path}: ${errorText(error)}`);
     return [];
   };
   for (const dir of dirs) {

@@ -4,7 +4,7 @@ import type { BigIntStats } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { posix } from "node:path";
 import { deviceNumbers } from "../../../native/index.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../../proto/gen/containers.ts";
 import type { HostDevice } from "./devices.ts";
 
@@ -26,7 +26,7 @@ async function named({ access, source, target }: DeviceMapping): Promise<readonl
   if (!/^[rwm]{0,3}$/.test(access)) throw because(`invalid permissions "${access}": must be a combination of "rwm"`);
   const mapping = { source, target: posix.resolve("/", target || source), access: access || "rwm" };
   const stats = await stat(source, { bigint: true }).catch((error: unknown) => {
-    throw because((error as NodeJS.ErrnoException).code === "ENOENT" ? "no such file or directory" : errorText(error));
+    throw because(hasErrno(error, "ENOENT") ? "no such file or directory" : errorText(error));
   });
   const found = stats.isDirectory() ? await devicesIn(mapping) : deviceOf(stats, mapping);
   if (found.length === 0) throw because("not a device node");

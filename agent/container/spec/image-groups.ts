@@ -3,7 +3,7 @@
 
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf } from "../../../proto/base/errors.ts";
 
 const GROUP_ID_MAX = 0x7fffffff;
 const FILE_BYTES_MAX = 1_048_576;
@@ -55,7 +55,7 @@ async function kindOf(path: string): Promise<Awaited<ReturnType<typeof lstat>> |
   try {
     return await lstat(path);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const code = errnoOf(error);
     if (code === "ENOENT" || code === "ENOTDIR") return undefined;
     throw error;
   }

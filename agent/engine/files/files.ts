@@ -3,7 +3,7 @@
 import { type FileChange, FileWorkers, type PathInfo, decompress } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Derivation } from "../../image/derive.ts";
 import type { ImageStore } from "../../image/store/image-store.ts";
@@ -225,7 +225,7 @@ function explain(container: EngineContainer, path: string): (error: unknown) => 
     const { config, mounts, name } = container.view();
     if (cause.code === "NotFound")
       throw new SwarmError("NotFound", `Could not find the file ${path} in container ${name}`, { cause });
-    if (cause.details["errno"] !== "EROFS") throw cause;
+    if (errnoOf(cause) !== "EROFS") throw cause;
     const isRoot = config.container.readOnly && !mounts.some(({ mount }) => `${path}/`.startsWith(`${mount.target}/`));
     throw new SwarmError("InvalidArgument", `${isRoot ? "container rootfs" : "mounted volume"} is marked read-only`, {
       cause,

@@ -2,7 +2,7 @@
 // images, least recently used first. Images that a user added manually are never removed.
 
 import { statfs } from "node:fs/promises";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageRoot } from "../store/image-metadata.ts";
 import type { StoredImage } from "../store/image-index.ts";
@@ -62,7 +62,7 @@ export class Cleaner {
         await this.clean(signal);
       } catch (error) {
         if (signal.aborted) return;
-        if (!isSwarmError(error) && (error as NodeJS.ErrnoException).code === undefined) throw error;
+        if (!isSwarmError(error) && errnoOf(error) === undefined) throw error;
         logger.error("failed to free space on the image disk", { error: errorText(error) });
       }
       try {

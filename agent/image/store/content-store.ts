@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { CHUNK_BYTES } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Descriptor } from "../content.ts";
 import { digestHex, isSha256 } from "../image-config.ts";
@@ -230,7 +230,7 @@ export class ContentStore {
       try {
         return await open(path, "r");
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+        if (!hasErrno(error, "ENOENT")) throw error;
       }
     }
     throw missingContent(digest);

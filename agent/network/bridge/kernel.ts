@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import { bridgeAddresses, containerAddressAndRoute } from "./addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
 import { bindingMessages, neighbourText, taskNeighbours } from "./neighbours.ts";
@@ -96,7 +96,7 @@ export class BridgeKernel {
     try {
       lists = await requested;
     } catch (error) {
-      if (isErrno(error, "ENOENT")) return ["an nftables table"];
+      if (hasErrno(error, "ENOENT")) return ["an nftables table"];
       throw error;
     }
     const found: string[] = [];
@@ -178,7 +178,7 @@ export class BridgeKernel {
       await this.#worker.run([{ protocol: "route", pid, messages: messagesV6 }]);
       return address;
     } catch (error) {
-      if (!isErrno(error, "EACCES")) throw error;
+      if (!hasErrno(error, "EACCES")) throw error;
       return { v4: address.v4 };
     }
   }
@@ -206,7 +206,7 @@ export class BridgeKernel {
     try {
       await this.#nft(removePorts(elements));
     } catch (error) {
-      if (!isErrno(error, "ENOENT")) throw error;
+      if (!hasErrno(error, "ENOENT")) throw error;
       if (elements.length > 1) for (const element of elements) await this.withdraw([element]);
     }
   }
@@ -305,7 +305,7 @@ export class BridgeKernel {
     try {
       await this.#worker.run([{ protocol: "route", messages }]);
     } catch (error) {
-      if (!errnos.some((errno) => isErrno(error, errno))) throw error;
+      if (!errnos.some((errno) => hasErrno(error, errno))) throw error;
     }
   }
 
@@ -335,8 +335,4 @@ export class BridgeKernel {
 
 export function elementText({ key, data }: PortElement | MapElement): string {
   return `${Buffer.from(key).toString("hex")} ${Buffer.from(data).toString("hex")}`;
-}
-
-function isErrno(error: unknown, name: string): boolean {
-  return isSwarmError(error) && error.details["errno"] === name;
 }

@@ -4,6 +4,7 @@
 import { type RemoteInfo, type Socket as UdpSocket, createSocket } from "node:dgram";
 import { type Server, type Socket, connect, createServer } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
+import { errnoOf } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { type MeshPort, portKey } from "../mesh/plan.ts";
 
@@ -81,7 +82,7 @@ export class LoopbackRelay {
       this.#listeners.set(key, listener);
       this.#logged.delete(key);
     } catch (error) {
-      const code = (error as NodeJS.ErrnoException).code ?? "unknown";
+      const code = errnoOf(error) ?? "unknown";
       if (this.#logged.has(key)) return;
       this.#logged.add(key);
       // A host without IPv6 has no clients on ::1 either.

@@ -4,7 +4,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -65,7 +65,7 @@ export class ReservationFile {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
     } catch (error) {
-      const code = (error as NodeJS.ErrnoException).code === "ENOSPC" ? "ResourceExhausted" : "Internal";
+      const code = hasErrno(error, "ENOSPC") ? "ResourceExhausted" : "Internal";
       throw new SwarmError(code, `failed to save container address reservations: ${errorText(error)}`, {
         cause: error,
       });

@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import type { LeftoverDevices } from "./leftover-devices.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 import type { OverlayDevice } from "../overlay/plan.ts";
@@ -94,7 +94,7 @@ async function setUp(space: NamespaceClient, { device, under, pid }: InterfaceRe
   try {
     await space.route({ pid }, up);
   } catch (error) {
-    if (under.kind === "bridge" || !isSwarmError(error) || error.details["errno"] !== "EADDRINUSE") throw error;
+    if (under.kind === "bridge" || !hasErrno(error, "EADDRINUSE")) throw error;
     await under.left.sweep(device.mac, pid);
     await space.route({ pid }, up);
   }

@@ -3,7 +3,7 @@
 // and addresses that the next container needs. So each namespace is assigned an ID (nsid) while it still has a process.
 
 import { rtnetlink, rtnetlinkLinks, rtnetlinkNamespaces } from "../../../native/index.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { hasErrno } from "../../../proto/base/errors.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 
 const KIND = "macvlan";
@@ -58,7 +58,7 @@ export class LeftoverDevices {
         left.map(({ index }) => rtnetlinkNamespaces.deleteLinkIn(number, index)),
       );
     } catch (error) {
-      if (!isSwarmError(error) || error.details["errno"] !== GONE) throw error;
+      if (!hasErrno(error, GONE)) throw error;
     }
   }
 }

@@ -4,7 +4,7 @@
 import { closeSync } from "node:fs";
 import { type DecodedPacket, decode, encode } from "dns-packet";
 import { type Resolver, hasProcessExited } from "../component.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, hasErrno } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
@@ -258,7 +258,7 @@ export class Resolvers {
       const [list = []] = await this.#options.worker.run([{ protocol: "nftables", pid, messages }]);
       return nftables.rulesOf(list).map(({ comment }) => comment);
     } catch (error) {
-      if (isSwarmError(error) && error.details["errno"] === "ENOENT") return [];
+      if (hasErrno(error, "ENOENT")) return [];
       throw error;
     }
   }

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync } from "node:f
 import { join } from "node:path";
 import type { HeldSocket } from "../../../native/index.ts";
 import { writeAtomicBlocking } from "../../../proto/base/durable.ts";
+import { hasErrno } from "../../../proto/base/errors.ts";
 import { readJsonFileBlocking } from "../../../proto/base/json-file.ts";
 import { type NetworkSandbox, hasProcessExited } from "../component.ts";
 
@@ -85,7 +86,7 @@ export class SocketRecords {
     try {
       return readFileSync(join(this.#dir, name), "utf8");
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      if (hasErrno(error, "ENOENT")) return undefined;
       throw error;
     }
   }

@@ -2,7 +2,7 @@
 // so callers change the rules first.
 
 import { type NetworkWorker, conntrack, rtnetlink } from "../../../native/index.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { type ContainerPort, FLOW_PROTOCOLS, protocolOf, stalePortFlows } from "./port-flows.ts";
 
@@ -36,7 +36,7 @@ export async function deleteFlows(
       await worker.run([{ protocol: "nftables", messages: deletions.slice(at, at + DELETIONS_MAX) }]);
     } catch (error) {
       // An entry has expired meanwhile. The kernel still deletes the others.
-      if (!isSwarmError(error) || error.details["errno"] !== "ENOENT") throw error;
+      if (!hasErrno(error, "ENOENT")) throw error;
     }
   }
 }

@@ -1,7 +1,7 @@
 // Reads and changes the forward chains of the host's firewall, which other programs change at the same time.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { errnoOf } from "../../../proto/base/errors.ts";
 import type { Message } from "../rule-helpers.ts";
 
 const FAMILIES = [nftables.FAMILY.IPV4, nftables.FAMILY.IPV6, nftables.FAMILY.INET] as const;
@@ -63,7 +63,7 @@ export class HostChains {
         await this.#worker.run([{ protocol: "nftables", messages: nftables.batch(messages) }]);
         return "changed";
       } catch (error) {
-        const errno = isSwarmError(error) ? error.details["errno"] : undefined;
+        const errno = errnoOf(error);
         if (errno === "EPERM") return "closed";
         // The firewall is being reloaded. If that outlasts the attempts, the next check makes the change.
         if (errno !== "ENOENT") throw error;

@@ -2,7 +2,7 @@
 // containers at once, and stay in place while the daemon is down. rules.ts defines them.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import type { Subnets } from "../bridge/rules.ts";
 import type { NetworkComponent, NetworkTable, StopOptions, TableChanges } from "../component.ts";
 import { isDirectEntry } from "../direct/plan.ts";
@@ -91,7 +91,7 @@ export class Isolation implements NetworkComponent {
     try {
       await this.#space.nft("host", [...dropTable(name), ...(rules.length > 0 ? content : [])]);
     } catch (error) {
-      const isUnsupported = isSwarmError(error) && UNSUPPORTED.has(error.details["errno"] ?? "");
+      const isUnsupported = hasErrno(error, ...UNSUPPORTED);
       if (!isUnsupported || name.family !== nftables.FAMILY.BRIDGE) throw error;
       throw new SwarmError(
         "FailedPrecondition",

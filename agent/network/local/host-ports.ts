@@ -2,7 +2,7 @@
 // clients that DNAT cannot: those on ::1, and those of an IPv4-only container.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
@@ -114,7 +114,7 @@ export class HostPorts {
       return undefined;
     } catch (error) {
       const cause = isSwarmError(error) ? (error.cause ?? error) : error;
-      const errno = isSwarmError(cause) ? cause.details["errno"] : (cause as NodeJS.ErrnoException).code;
+      const errno = errnoOf(cause);
       if (errno === "EADDRINUSE") return allocated("address already in use by a process, service or container");
       const why = errno === "EADDRNOTAVAIL" ? "this host has no such address" : errorText(cause);
       return new SwarmError("FailedPrecondition", `${bindFailed(bound)}: ${why}`, { cause });

@@ -4,7 +4,7 @@
 
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import { ipBytes, toIpRange } from "../../../proto/base/ip.ts";
 import { STANDALONE_VETH_PREFIX } from "../bridge/standalone.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
@@ -28,7 +28,7 @@ export class Veths {
     try {
       await this.#space.route("host", make);
     } catch (error) {
-      if (!isSwarmError(error) || error.details["errno"] !== "EEXIST") throw error;
+      if (!hasErrno(error, "EEXIST")) throw error;
       await this.unplug(member);
       await this.#space.route("host", make);
     }

@@ -2,7 +2,7 @@
 // tolerate existing or missing objects.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { hasErrno } from "../../../proto/base/errors.ts";
 import type { Message } from "../rule-helpers.ts";
 
 type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
@@ -104,7 +104,7 @@ async function allowing<T>(errnos: ReadonlySet<string>, done: Promise<T>): Promi
   try {
     return await done;
   } catch (error) {
-    if (isSwarmError(error) && errnos.has(error.details["errno"] ?? "")) return undefined;
+    if (hasErrno(error, ...errnos)) return undefined;
     throw error;
   }
 }

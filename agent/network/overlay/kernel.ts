@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import type { LocalDataPath } from "../path/source-address.ts";
 import { LeftoverDevices } from "../device/leftover-devices.ts";
@@ -139,7 +139,7 @@ export class OverlayKernel {
           under: { ...under, kind: "device", index, left: this.#left },
         });
       } catch (error) {
-        if (!isSwarmError(error) || error.details["errno"] !== "EOPNOTSUPP") throw error;
+        if (!hasErrno(error, "EOPNOTSUPP")) throw error;
         this.#isBridged = true;
       }
     const index = await this.#ensureBridge(plan);

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { OverlayKernel } from "./kernel.ts";
 import { RoundRobinBatches } from "../round-robin-batches.ts";
@@ -173,7 +173,7 @@ export class Overlay implements NetworkComponent {
     try {
       return await this.#plug(attachment, { pid, table });
     } catch (error) {
-      if (isSwarmError(error) && (ENDED.has(error.details["errno"] ?? "") || hasProcessExited(pid))) return [];
+      if (isSwarmError(error) && (ENDED.has(errnoOf(error) ?? "") || hasProcessExited(pid))) return [];
       throw error;
     }
   }

@@ -11,7 +11,7 @@ import {
   rtnetlinkNamespaces,
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
 import { type LocalDataPath, vxlanSource } from "../path/source-address.ts";
 
@@ -70,7 +70,7 @@ export async function adoptVxlanDevice(
   try {
     await space.route("ingress", [rtnetlinkLinks.setVxlanLocal({ index, local: wanted.local })]);
   } catch (error) {
-    if (isSwarmError(error) && error.details["errno"] === "EOPNOTSUPP") return false;
+    if (hasErrno(error, "EOPNOTSUPP")) return false;
     throw error;
   }
   // Each forwarding entry caches the source address that it last used.
@@ -95,7 +95,7 @@ export async function createVxlanDevice(
     const message = rtnetlinkLinks.makeVxlan({ ...device, name: rtnetlinkLinks.namePattern(device.name) });
     await space.makeInside(message, device.isTunnelled ? tunnel : undefined);
   } catch (error) {
-    if (!isSwarmError(error) || error.details["errno"] !== "EEXIST") throw error;
+    if (!hasErrno(error, "EEXIST")) throw error;
     // The ingress network is created with the cluster.
     const way =
       network === "ingress"

@@ -3,6 +3,7 @@
 
 import { type Socket, createSocket } from "node:dgram";
 import type { Clock } from "../../../proto/base/clock.ts";
+import { errnoOf } from "../../../proto/base/errors.ts";
 import { bytesMin, decodeProbe, encodeProbe } from "./probe-packet.ts";
 
 export interface ProbeSocketOptions {
@@ -97,5 +98,5 @@ export class ProbeSocket {
 }
 
 function codeOf(error: Error): string {
-  return (error as NodeJS.ErrnoException).code ?? error.message;
+  return errnoOf(error) ?? error.message;
 }

@@ -7,7 +7,7 @@ import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, hasErrno } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
 import type { TableChanges } from "../component.ts";
@@ -57,7 +57,7 @@ export class TableFile {
     try {
       return decodeIntact(await readFile(join(this.#options.dir, FILE)));
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT")
+      if (!hasErrno(error, "ENOENT"))
         this.#options.logger.warn("failed to read the saved network table; a manager will send it again", {
           error: errorText(error),
         });

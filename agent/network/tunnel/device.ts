@@ -16,7 +16,7 @@ import {
   wireguardGoDir,
 } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
 import { TUNNEL_DEVICE } from "./access.ts";
 import type { KeyPair } from "./keys.ts";
@@ -145,7 +145,7 @@ export class TunnelDevice {
     const state = await wireguard.read(signal);
     if (state.port !== port)
       await wireguard.configure({ port }, signal).catch((error: unknown) => {
-        if (!isSwarmError(error) || error.details["errno"] !== "EADDRINUSE") throw error;
+        if (!hasErrno(error, "EADDRINUSE")) throw error;
         const message = `UDP port ${port} is in use on this node; stop the program that uses it`;
         throw new SwarmError("FailedPrecondition", message, { cause: error });
       });

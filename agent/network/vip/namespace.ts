@@ -10,7 +10,7 @@ import {
   nftablesSets,
   rtnetlink,
 } from "../../../native/index.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { hasErrno } from "../../../proto/base/errors.ts";
 import { hasProcessExited } from "../component.ts";
 
 type Messages = NetworkJob["messages"];
@@ -89,5 +89,5 @@ export class VipNamespace {
 }
 
 function isGone(error: unknown): boolean {
-  return isSwarmError(error) && GONE.has(error.details["errno"] ?? "");
+  return hasErrno(error, ...GONE);
 }

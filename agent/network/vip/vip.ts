@@ -3,7 +3,7 @@
 // affects only the containers that use it.
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/plan.ts";
 import { AddressDirectory, type AddressTarget } from "../direct/address-directory.ts";
@@ -169,7 +169,7 @@ export class VirtualAddresses implements NetworkComponent {
       return true;
     } catch (error) {
       if (container.space.hasEnded) return true;
-      if (isSwarmError(error) && NO_QUEUES.has(error.details["errno"] ?? "")) return false;
+      if (hasErrno(error, ...NO_QUEUES)) return false;
       throw error;
     }
   }

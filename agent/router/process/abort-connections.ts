@@ -2,7 +2,7 @@
 // `shutdown sessions` sends no response, which makes clients repeat a POST.
 
 import { type NetworkWorker, connectionsOf, destroySocket, dumpConnections } from "../../../native/index.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { hasErrno } from "../../../proto/base/errors.ts";
 import { WORKER_ID } from "./haproxy-process.ts";
 
 /** `addrs` has the host:port of tasks. */
@@ -12,7 +12,7 @@ export async function abortConnections(kernel: NetworkWorker, addrs: ReadonlySet
     if (!addrs.has(`${tuple.destination}:${tuple.destinationPort}`)) continue;
     await kernel.run([{ protocol: "sockets", messages: [destroySocket(tuple)] }]).catch((error: unknown) => {
       // The connection may have closed meanwhile.
-      if (!isSwarmError(error) || error.details["errno"] !== "ENOENT") throw error;
+      if (!hasErrno(error, "ENOENT")) throw error;
     });
   }
 }

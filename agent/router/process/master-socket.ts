@@ -2,7 +2,7 @@
 
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 
 export const MASTER_SOCKET = "master.sock";
 export const WORKER_SOCKET = "worker.sock";
@@ -29,7 +29,7 @@ export async function sendCommand(
   } catch (error) {
     signal.throwIfAborted();
     if (isSwarmError(error)) throw error;
-    const reason = (error as NodeJS.ErrnoException).code ?? errorText(error);
+    const reason = errnoOf(error) ?? errorText(error);
     throw new SwarmError("Unavailable", `cannot reach HAProxy at ${directory}/${socket}: ${reason}`, {
       cause: error,
     });

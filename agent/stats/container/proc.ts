@@ -2,6 +2,7 @@
 
 import { createReadStream, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
+import { hasErrno } from "../../../proto/base/errors.ts";
 
 /** USER_HZ is 100 on all supported architectures. */
 export const TICK_MS = 10;
@@ -30,6 +31,6 @@ export function netDevices(pid: number): string {
 }
 
 function emptyIfGone(error: unknown): string {
-  if (["ENOENT", "ESRCH", "ENXIO"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+  if (hasErrno(error, "ENOENT", "ESRCH", "ENXIO")) return "";
   throw error;
 }

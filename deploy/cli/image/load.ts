@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import type { Command } from "commander";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload, type ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { demoImage } from "../../lab/demo-image.ts";
@@ -110,7 +110,7 @@ async function mustBeFile(path: string): Promise<void> {
       throw new SwarmError("InvalidArgument", `${path} is a directory; a tar archive is needed`);
   } catch (error) {
     if (error instanceof SwarmError) throw error;
-    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
+    const isMissing = hasErrno(error, "ENOENT");
     const why = isMissing ? "no such file or directory" : errorText(error);
     throw new SwarmError("NotFound", `open ${path}: ${why}`, { cause: error });
   }

@@ -3,6 +3,7 @@
 // consumed yet.
 
 import type { Duplex, Writable } from "node:stream";
+import { hasErrno } from "../../../proto/base/errors.ts";
 
 export interface Hijacked {
   /** Destroying it closes the connection. */
@@ -31,8 +32,7 @@ async function* untilClosed(socket: Duplex): AsyncGenerator<Buffer> {
   try {
     yield* socket;
   } catch (error) {
-    if (!["ECONNRESET", "ERR_STREAM_PREMATURE_CLOSE"].includes((error as NodeJS.ErrnoException).code ?? ""))
-      throw error;
+    if (!hasErrno(error, "ECONNRESET", "ERR_STREAM_PREMATURE_CLOSE")) throw error;
     for (let rest: unknown = socket.read(); Buffer.isBuffer(rest); rest = socket.read()) yield rest;
   }
 }

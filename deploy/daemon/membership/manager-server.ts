@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import type { AgentComponents, NodeIdentity } from "../../../agent/index.ts";
 import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../../manager/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
@@ -230,7 +230,7 @@ function ownHosts({ advertiseAddr, listenAddr }: NodeAddresses): readonly string
 }
 
 function withPortAdvice(error: unknown, listenAddr: string): unknown {
-  if (!isSwarmError(error) || (error.cause as NodeJS.ErrnoException | undefined)?.code !== "EADDRINUSE") return error;
+  if (!isSwarmError(error) || errnoOf(error.cause) !== "EADDRINUSE") return error;
   const { host, port } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   return new SwarmError(
     "FailedPrecondition",

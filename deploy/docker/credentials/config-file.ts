@@ -5,7 +5,7 @@ import { mkdir, readlink, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 
@@ -28,7 +28,7 @@ export async function readConfig(path: string): Promise<Json> {
     const text = (await readSmallFile(path)).replace(/^\uFEFF/, "");
     return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
+    if (hasErrno(error, "ENOENT")) return {};
     throw new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
   }
 }
@@ -79,7 +79,7 @@ async function linkTarget(path: string): Promise<string> {
     try {
       return await realpath(target);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+      if (!hasErrno(error, "ENOENT")) throw error;
     }
     const next = await readlink(target).catch(() => undefined);
     if (next === undefined) return target;

@@ -2,6 +2,7 @@
 
 import { Resolver } from "node:dns/promises";
 import { abortable } from "../../../proto/base/abort.ts";
+import { errnoOf } from "../../../proto/base/errors.ts";
 
 export interface Question {
   readonly name: string;
@@ -24,7 +25,7 @@ export const queryDns: QueryDns = async ({ name, servers, type }, signal) => {
     return { kind: "records", values: records.map((record) => [record].flat().join("")) };
   } catch (error) {
     signal.throwIfAborted();
-    const { code } = error as NodeJS.ErrnoException;
+    const code = errnoOf(error);
     if (code === "ENODATA") return { kind: "records", values: [] };
     return { kind: code === "ENOTFOUND" ? "no such name" : "no answer", values: [] };
   } finally {

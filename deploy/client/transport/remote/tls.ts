@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { type PeerCertificate, connect } from "node:tls";
 import { ADDRESS_ATTEMPT_MS } from "../../../../proto/base/address-attempt.ts";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText } from "../../../../proto/base/errors.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import { USER_CA_NAME, USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
@@ -53,7 +53,7 @@ export function tlsDial({ host, port, url }: TcpEndpoint, credentials: Credentia
 
 /** A cluster drops its user CA with its last user, and then cannot prove to former users that it is the same one. */
 function unknownUserCa(url: string, { ca }: Credentials, error: unknown): SwarmError | undefined {
-  const isUntrusted = UNTRUSTED.test((error as NodeJS.ErrnoException).code ?? "");
+  const isUntrusted = UNTRUSTED.test(errnoOf(error) ?? "");
   if (!isUntrusted || new X509Certificate(ca).subject !== `CN=${USER_CA_NAME}`) return undefined;
   const why =
     "the cluster's user CA was replaced, all its users were removed, or that address is not one of its managers";

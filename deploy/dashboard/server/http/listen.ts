@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import type { AddressInfo, Server } from "node:net";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText } from "../../../../proto/base/errors.ts";
 
 export interface ListenAddress {
   readonly host: string;
@@ -25,7 +25,7 @@ export async function listenOn(server: Server, address: ListenAddress): Promise<
   try {
     await once(server.listen(address), "listening");
   } catch (cause) {
-    const fix = FIXES[(cause as NodeJS.ErrnoException).code ?? ""] ?? errorText(cause);
+    const fix = FIXES[errnoOf(cause) ?? ""] ?? errorText(cause);
     const message = `the dashboard cannot listen on ${urlHost(address)}:${address.port}: ${fix}`;
     throw new SwarmError("FailedPrecondition", message, { cause });
   }
