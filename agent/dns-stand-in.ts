@@ -19,8 +19,15 @@ const stopping = new AbortController();
 process.on("SIGTERM", () => stopping.abort());
 await runStandIn(
   {
-    ...{ runDir, stateDir, generation: Number(generation), turn: Number(turn) },
-    ...{ worker: new NetworkWorker(), clock, random, logger, hostServers },
+    runDir,
+    stateDir,
+    generation: Number(generation),
+    turn: Number(turn),
+    worker: new NetworkWorker(),
+    clock,
+    random,
+    logger,
+    hostServers,
   },
   stopping.signal,
 );

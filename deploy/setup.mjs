@@ -100,24 +100,24 @@ const UNPACKED = {
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
   "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
   firewalls: [
-    ...["iptables", "libip4tc2", "libip6tc2", "libnfnetlink0", "libnetfilter-conntrack3", "ufw", "firewalld"],
+    "iptables", "libip4tc2", "libip6tc2", "libnfnetlink0", "libnetfilter-conntrack3", "ufw", "firewalld",
     ...["firewall", "nftables", "jsonschema", "pyrsistent", "attr"].map((name) => `python3-${name}`),
   ],
   dockerd: ["docker.io", "docker-cli", "containerd"],
   runc: ["runc"],
   "log-collectors": [
-    ...["rsyslog", "libestr0", "libfastjson4", "systemd", "libsystemd-shared"],
-    ...["libkmod2", "libip4tc2", "libapparmor1", "libseccomp2"],
+    "rsyslog", "libestr0", "libfastjson4", "systemd", "libsystemd-shared",
+    "libkmod2", "libip4tc2", "libapparmor1", "libseccomp2",
   ],
   ansible: [
-    ...["ansible", "ansible-core"],
+    "ansible", "ansible-core",
     ...["jinja2", "jsondiff", "markupsafe", "packaging", "resolvelib"].map((name) => `python3-${name}`),
   ],
   pebble: ["pebble"],
   "pebble-ari": ["pebble"],
   bind: [
-    ...["bind9", "bind9-dnsutils", "bind9-libs", "libfstrm0", "libjemalloc2", "libjson-c5", "liblmdb0"],
-    ...["libmaxminddb0", "libprotobuf-c1", "libuv1"],
+    "bind9", "bind9-dnsutils", "bind9-libs", "libfstrm0", "libjemalloc2", "libjson-c5", "liblmdb0",
+    "libmaxminddb0", "libprotobuf-c1", "libuv1",
   ],
   caddy: ["caddy"],
   sshd: ["openssh-server", "libwrap0"],
@@ -126,8 +126,8 @@ const UNPACKED = {
   etcd: ["etcd-server", "etcd-client"],
   mariadb: ["mariadb-server-core"],
   wordpress: [
-    ...["wordpress", "wordpress-theme-twentytwentythree", "libjs-underscore"],
-    ...["apache2-bin", "libapache2-mod-php8.2", "php8.2-common", "php8.2-mysql", "media-types", "tzdata"],
+    "wordpress", "wordpress-theme-twentytwentythree", "libjs-underscore",
+    "apache2-bin", "libapache2-mod-php8.2", "php8.2-common", "php8.2-mysql", "media-types", "tzdata",
   ],
   rabbitmq: [
     "rabbitmq-server",
@@ -169,8 +169,8 @@ const NEXT = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
 
 /** The last line overrides flags inherited from an npm that runs "prepare": `npm pack --dry-run`, `npm install --global`. */
 const NPM_FLAGS = [
-  ...["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"],
-  ...["--include=dev", "--include=optional", "--no-dry-run", "--no-global"],
+  "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error",
+  "--include=dev", "--include=optional", "--no-dry-run", "--no-global",
 ];
 
 function log(message) {

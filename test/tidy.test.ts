@@ -150,6 +150,7 @@ test("no file uses a banned construct", () => {
   const checked = sources.filter((file) => file.path !== "test/tidy.test.ts");
   const bans: readonly (readonly [RegExp, string])[] = [
     [/\bcatch\s*(\([^)]*\))?\s*\{\s*\}/, "an empty catch hides errors"],
+    [/\.\.\.\{/, "spreading an object literal only saves lines: write its properties out"],
     [/\bexport default\b/, "use named exports, so that a symbol has the same name everywhere"],
     [
       /@ts-ignore|@ts-nocheck|eslint-disable(?!-next-line [a-z@/-]+ -- )/,

@@ -103,8 +103,15 @@ function prepareLog(
   const { name, labels } = request.logged ?? { name: title, labels: spec.labels };
   return deps.logs.prepare(
     {
-      ...{ id, dir, name, imageId: image.id, imageName: spec.image, hostname: deps.hostname },
-      ...{ labels: { ...image.config.config?.Labels, ...labels }, env: process.env, args: process.args },
+      id,
+      dir,
+      name,
+      imageId: image.id,
+      imageName: spec.image,
+      hostname: deps.hostname,
+      labels: { ...image.config.config?.Labels, ...labels },
+      env: process.env,
+      args: process.args,
     },
     spec,
   );

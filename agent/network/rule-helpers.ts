@@ -52,8 +52,12 @@ export const ESTABLISHED: readonly Expression[] = [
 ];
 /** Matches packets that are not DNATed, established or related. */
 export const UNSOLICITED: readonly Expression[] = [
-  ...[conntrack(CT.STATUS, R.A), mask(R.A, STATUS_DNAT), compare(R.A, ZERO)],
-  ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_KNOWN), compare(R.A, ZERO)],
+  conntrack(CT.STATUS, R.A),
+  mask(R.A, STATUS_DNAT),
+  compare(R.A, ZERO),
+  conntrack(CT.STATE, R.A),
+  mask(R.A, STATE_KNOWN),
+  compare(R.A, ZERO),
 ];
 /** Matches everything but related packets, such as ICMP errors about a tracked connection. */
 export const UNRELATED: readonly Expression[] = [
@@ -163,4 +167,17 @@ export function lengthOf(family: keyof AddressPair): number {
 export function sameTexts(found: readonly string[], wanted: readonly string[]): boolean {
   const all = new Set(found);
   return all.size === new Set(wanted).size && wanted.every((each) => all.has(each));
+}
+
+export function ofProtocol(number: number): readonly Expression[] {
+  return [meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([number]))];
+}
+
+export function toPort(port: number): readonly Expression[] {
+  return [payload({ base: "transport", offset: 2, length: 2 }, R.A), compare(R.A, u16be(port))];
+}
+
+/** `direction` is a DIRECTION value. */
+export function inDirection(direction: number): readonly Expression[] {
+  return [conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([direction]))];
 }

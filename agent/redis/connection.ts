@@ -111,9 +111,16 @@ function clientOptions(url: RedisUrl, caPem: string, tries: number): Omit<RedisO
   const tls = caPem === "" ? {} : { ca: caPem };
   const common = {
     protocol: 2,
-    ...{ db, username, password, disableClientInfo: true },
-    ...{ lazyConnect: true, retryStrategy: null, enableOfflineQueue: false, enableReadyCheck: false },
-    ...{ commandTimeout: TIMEOUT_MS, disconnectTimeout: 0 },
+    db,
+    username,
+    password,
+    disableClientInfo: true,
+    lazyConnect: true,
+    retryStrategy: null,
+    enableOfflineQueue: false,
+    enableReadyCheck: false,
+    commandTimeout: TIMEOUT_MS,
+    disconnectTimeout: 0,
   } as const;
   if (sentinel === undefined) {
     const host = hosts[0]?.host ?? "";

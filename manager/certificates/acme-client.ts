@@ -55,7 +55,8 @@ export class AcmeClient implements AcmeSession {
   constructor({ clock, http }: AcmeClientDeps, account: AcmeAccount, signal: AbortSignal) {
     const { accountUrl, binding, caPem, directoryUrl, keyPem } = account;
     this.#library = new Client({
-      ...{ directoryUrl, accountKey: keyPem },
+      directoryUrl,
+      accountKey: keyPem,
       ...(accountUrl === "" ? {} : { accountUrl }),
       ...(binding === undefined ? {} : { externalAccountBinding: { kid: binding.keyId, hmacKey: binding.key } }),
     }) as unknown as Library;

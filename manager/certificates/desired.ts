@@ -26,8 +26,15 @@ const WILDCARD_RETURN_MS = 3_600_000;
 const WILDCARD_IS_GONE =
   "the wildcard whose certificate it shares has no route: add one, set up ACME, or give this route cert=SECRET or tls=none";
 const NO_CHAIN = {
-  ...{ chainPem: "", keyPem: "", origin: "", owner: "", warning: undefined },
-  ...{ issuedAtMs: 0, expiresAtMs: 0, renewAtMs: 0, renewalCheckAtMs: 0 },
+  chainPem: "",
+  keyPem: "",
+  origin: "",
+  owner: "",
+  warning: undefined,
+  issuedAtMs: 0,
+  expiresAtMs: 0,
+  renewAtMs: 0,
+  renewalCheckAtMs: 0,
 } satisfies Partial<Certificate>;
 
 /** `stored` has only its ID and host if nothing is stored yet. */

@@ -80,9 +80,17 @@ export class Job {
     const { chainPem, expiresAtMs, keyPem } = bundle;
     const now = this.#deps.clock.now();
     return this.commit((_stored, tx) => ({
-      ...{ ...NO_ORDER, failure: undefined, owner: "", origin: currentOrigin(tx, this.source) },
-      ...{ chainPem, keyPem, expiresAtMs, issuedAtMs: now, warning: undefined },
-      ...{ renewAtMs: renewalTime(bundle, now), renewalCheckAtMs: checksRenewal ? now : 0 },
+      ...NO_ORDER,
+      failure: undefined,
+      owner: "",
+      origin: currentOrigin(tx, this.source),
+      chainPem,
+      keyPem,
+      expiresAtMs,
+      issuedAtMs: now,
+      warning: undefined,
+      renewAtMs: renewalTime(bundle, now),
+      renewalCheckAtMs: checksRenewal ? now : 0,
     }));
   }
 }

@@ -128,14 +128,24 @@ export class LeaderServices {
     });
     this.dispatcher = new Dispatcher({
       peers: this.imageSources,
-      ...{ store, clock, random, streams, ownAddr, hasMovingTasks, logger: logger.child("dispatcher") },
+      store,
+      clock,
+      random,
+      streams,
+      ownAddr,
+      hasMovingTasks,
+      logger: logger.child("dispatcher"),
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, probeLock, ownNodeId: log.self.nodeId } }),
     });
     this.#transfers = { store, streams, clock, sources: this.imageSources };
     this.#imageCopier = new ImageCopier({ ...this.#transfers, random, logger: logger.child("images") });
     this.#imageNamer = new ImageNamer({ ...this.#transfers, random, logger: logger.child("images") });
     this.#autoscaler = new Autoscaler({
-      ...{ store, streams, clock, advisor, routers: this.dispatcher.routerReports },
+      store,
+      streams,
+      clock,
+      advisor,
+      routers: this.dispatcher.routerReports,
       wakePasses: () => this.#leader.wake(),
     });
     const deps: ControlDeps & AdmissionDeps = {
@@ -206,7 +216,11 @@ export class LeaderServices {
     group.spawn((stop) => this.#imageNamer.run(stop));
     group.spawn((stop) => this.#imageNamer.record(stop));
     const issuer = new CertificateIssuer({
-      ...{ store, clock, random, routers: this.dispatcher.routerReports, logger: logger.child("certificates") },
+      store,
+      clock,
+      random,
+      routers: this.dispatcher.routerReports,
+      logger: logger.child("certificates"),
       ...(this.#options.acme ?? outside(clock, undefined)),
     });
     group.spawn((stop) => issuer.run(stop));

@@ -7,8 +7,15 @@ import type { ControlReader } from "./usage.ts";
 
 /** Limits, peaks, failure counts, per-CPU usage and I/O counts are skipped and read as 0. */
 const SKIPPED_FILES: ReadonlySet<string> = new Set([
-  ...["memory.limit_in_bytes", "memory.max_usage_in_bytes", "memory.failcnt", "cpuacct.usage_percpu"],
-  ...["blkio.throttle.io_serviced_recursive", "memory.max", "memory.peak", "memory.events", "pids.max"],
+  "memory.limit_in_bytes",
+  "memory.max_usage_in_bytes",
+  "memory.failcnt",
+  "cpuacct.usage_percpu",
+  "blkio.throttle.io_serviced_recursive",
+  "memory.max",
+  "memory.peak",
+  "memory.events",
+  "pids.max",
 ]);
 /** The v1 and v2 keys that are needed out of about fifty in memory.stat. */
 const MEMORY_LINES = /^(?:total_rss|total_cache|total_inactive_file|anon|file|inactive_file) .*/gm;

@@ -54,8 +54,12 @@ function comparison(arg: SeccompArg, miss: number): Block {
       const wanted = halves(arg.valueTwo ?? 0);
       const mask = (half: number): Block[number] => ({ code: AND, value: half, yes: 0, no: 0 });
       return [
-        ...[low, mask(value.low), equal((wanted.low & value.low) >>> 0, 3 + miss)],
-        ...[high, mask(value.high), equal((wanted.high & value.high) >>> 0, miss)],
+        low,
+        mask(value.low),
+        equal((wanted.low & value.low) >>> 0, 3 + miss),
+        high,
+        mask(value.high),
+        equal((wanted.high & value.high) >>> 0, miss),
       ];
     }
     case "SCMP_CMP_GT":

@@ -95,7 +95,7 @@ export const CLONE_NAMESPACES = 0x7e020000;
  */
 export const SOCKETS_BELOW = 12;
 export const SOCKETS: readonly number[] = [
-  ...[13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36, 39, 41, 42, 43, 44, 45],
+  13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36, 39, 41, 42, 43, 44, 45,
 ];
 
 function words(text: string): readonly string[] {

@@ -72,7 +72,10 @@ async function inRounds(what: string, round: () => Promise<{ ours: number; peer:
   while (rounds.length < ROUNDS) rounds.push(await round());
   const ratios = rounds.map(ratioOf);
   return {
-    ...{ what, unit: "µs", peer_name: "Caddy", runs: ROUNDS },
+    what,
+    unit: "µs",
+    peer_name: "Caddy",
+    runs: ROUNDS,
     ours: median(rounds.map(({ ours }) => ours)),
     peer: median(rounds.map(({ peer }) => peer)),
     ratio: median(ratios),

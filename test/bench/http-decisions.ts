@@ -14,7 +14,9 @@ export const bench: Bench = () => {
   return Promise.resolve([
     ...(["requests", "cpu"] as const).map((metric) => ({
       what: `simulated fivefold load by ${metric}, until enough replicas are requested, slowest`,
-      ...{ unit: "s", ours: Math.max(...SEEDS.map((seed) => simulateStep(metric, seed))), runs: SEEDS.length },
+      unit: "s",
+      ours: Math.max(...SEEDS.map((seed) => simulateStep(metric, seed))),
+      runs: SEEDS.length,
     })),
     { what: "scaling decisions in a simulated day", unit: "decisions", ours: day.decisions, runs: 1 },
     { what: "oscillations in that day", unit: "oscillations", ours: day.oscillations, runs: 1 },

@@ -105,7 +105,10 @@ test("a cluster is backed up, its database later than its state", async () => {
   await lab.run("swarm", "update", "--autolock");
   await mkdir(path("shop"));
   const db = {
-    ...{ image: "shop-db:1", ports: ["5432:5432"], volumes: [`data:${DATA_DIR}`], secrets: ["password"] },
+    image: "shop-db:1",
+    ports: ["5432:5432"],
+    volumes: [`data:${DATA_DIR}`],
+    secrets: ["password"],
     deploy: { placement: { constraints: ["node.labels.disk == ssd"] } },
   };
   const files = {

@@ -83,7 +83,10 @@ test("json-file uses Docker's layout, stores only the selected variables and is 
   assert.ok(Date.parse(time) > 0);
   assert.deepEqual(readdirSync(dirname(logPath)).sort(), [`${id}-json.log`, "config.v2.json"].sort());
   assert.deepEqual(JSON.parse(readFileSync(join(dirname(logPath), "config.v2.json"), "utf8")), {
-    ...{ ID: id, Name: `/${name}`, Image: "sha256:1", LogPath: logPath },
+    ID: id,
+    Name: `/${name}`,
+    Image: "sha256:1",
+    LogPath: logPath,
     Config: { Image: "tiny", Labels: { team: "a", other: "b" }, Tty: false },
   });
   await container.remove(FORCE);

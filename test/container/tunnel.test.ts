@@ -24,8 +24,13 @@ import { MeshPeer } from "./support/mesh-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
 
 const NETWORK = NetworkEntry.fromPartial({
-  ...{ id: "app", name: "app", driver: "overlay", vni: 5_000 },
-  ...{ subnets: ["10.60.0.0/24"], mtu: 1_390, encrypted: true },
+  id: "app",
+  name: "app",
+  driver: "overlay",
+  vni: 5_000,
+  subnets: ["10.60.0.0/24"],
+  mtu: 1_390,
+  encrypted: true,
 });
 const ADDRESS = { advertised: "127.0.0.1", dataPathAddr: "" };
 const worker = new NetworkWorker();

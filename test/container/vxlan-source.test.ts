@@ -57,8 +57,15 @@ function tests(): void {
       },
       mesh(nodeId: string) {
         const plan = {
-          ...{ self: { address: { v4: "10.0.0.2" }, mac: "02:42:0a:00:00:02" }, subnets: { v4: "10.0.0.0/24" } },
-          ...{ mtu: 0, vni: 8, remotes: [], addresses: [], ports: [], vnis: [8], isIsolated: true },
+          self: { address: { v4: "10.0.0.2" }, mac: "02:42:0a:00:00:02" },
+          subnets: { v4: "10.0.0.0/24" },
+          mtu: 0,
+          vni: 8,
+          remotes: [],
+          addresses: [],
+          ports: [],
+          vnis: [8],
+          isIsolated: true,
           peers: [{ id: "n2", address: "10.0.0.9", linkLocal: "fe80::a00:9", mac: MAC, underlay: peer }],
         };
         const kernel = new MeshKernel({ ...optionsOf(nodeId), dir, bridge: "tsswarm0" });

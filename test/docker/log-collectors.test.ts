@@ -110,8 +110,15 @@ test("journald gets Docker's fields, also if it starts late, and a stopped one b
   await untilPasses(async () => assert.equal((await journalEntries(match)).length, 3));
   assert.partialDeepStrictEqual(await journalEntries(match), [
     {
-      ...{ MESSAGE: "out", PRIORITY: "6", CONTAINER_ID: id.slice(0, 12), CONTAINER_NAME: name, IMAGE_NAME: "tiny" },
-      ...{ CONTAINER_TAG: `app/${name}`, SYSLOG_IDENTIFIER: `app/${name}`, COM_EXAMPLE_TEAM: "a\nb", STAGE: "prod" },
+      MESSAGE: "out",
+      PRIORITY: "6",
+      CONTAINER_ID: id.slice(0, 12),
+      CONTAINER_NAME: name,
+      IMAGE_NAME: "tiny",
+      CONTAINER_TAG: `app/${name}`,
+      SYSLOG_IDENTIFIER: `app/${name}`,
+      COM_EXAMPLE_TEAM: "a\nb",
+      STAGE: "prod",
     },
     { MESSAGE: "" },
     { MESSAGE: "err", PRIORITY: "3" },

@@ -21,7 +21,9 @@ function docker(...words: readonly string[]): Promise<Ran> {
 
 test("updates, rollbacks and deploys keep the settings, and scaling is refused", async () => {
   const web = {
-    ...{ image: DEMO, stop_signal: "SIGKILL", volumes: ["data:/data"] },
+    image: DEMO,
+    stop_signal: "SIGKILL",
+    volumes: ["data:/data"],
     deploy: { update_config: { monitor: "100ms" } },
     "x-tsswarm": { routes: "shop.test:80", autoscale: { min: 2, max: 3, requests: 100 }, shared_volumes: ["data"] },
   };

@@ -175,8 +175,13 @@ export class SimAgent {
     const { hooks = [], nodeId, nowMs, volumeJobs } = this.#options;
     const volumeSupport = volumeJobs && VolumeSupport.create({ btrfs: true, restic: true, rsync: true });
     const session: Session = {
-      ...{ manager, dispatcher, abort: new AbortController(), id: "" },
-      ...{ isOver: false, isReporting: false, beatMs: nowMs() },
+      manager,
+      dispatcher,
+      abort: new AbortController(),
+      id: "",
+      isOver: false,
+      isReporting: false,
+      beatMs: nowMs(),
     };
     this.#session = session;
     this.#ask(session, async () => {

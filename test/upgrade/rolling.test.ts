@@ -136,7 +136,11 @@ test("no call failed, by published port or by name", async (t) => {
   t.diagnostic(`${said.match(/rounds$/gm)?.length ?? 0} times 50 rounds by name`);
   const calls = [...said.matchAll(/@(\w+) +\| failed (\w+) (\d+) (\d+) ?(.*)$/gm)].map(
     ([, node = "", name = "", from, to, error]) => ({
-      ...{ node, name, error, fromMs: Number(from) * 1_000, toMs: Number(to) * 1_000 + 999 },
+      node,
+      name,
+      error,
+      fromMs: Number(from) * 1_000,
+      toMs: Number(to) * 1_000 + 999,
     }),
   );
   // Name lookups fail while a 0.1.0 daemon is down, and while a node is being downgraded to it.

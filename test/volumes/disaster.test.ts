@@ -69,7 +69,10 @@ async function deployShop(): Promise<void> {
   await lab.run("rmi", image);
   await writeFile(path("password"), SECRET);
   const db = {
-    ...{ image, ports: ["5432:5432"], volumes: [`data:${DATA_DIR}`], secrets: ["password"] },
+    image,
+    ports: ["5432:5432"],
+    volumes: [`data:${DATA_DIR}`],
+    secrets: ["password"],
     deploy: { placement: { constraints: ["node.role == worker"] } },
   };
   const stack = { services: { db }, volumes: { data: {} }, secrets: { password: { file: path("password") } } };

@@ -43,7 +43,9 @@ async function open(t: TestContext, disk?: string): Promise<Rig> {
   const run = async (job: Pick<VolumeJob, "volume" | "work">, watch: Watch = {}): Promise<JobResult> => {
     const { progress = () => undefined, restic = base.restic, signal = t.signal } = watch;
     const jobs = await backupJobs({
-      ...{ volumes, containers: () => [], clock: systemClock },
+      volumes,
+      containers: () => [],
+      clock: systemClock,
       restic: () => Promise.resolve(restic),
     });
     const peer = { peerAddr: "", peerName: "", connect: () => assert.fail("there is no peer") };
@@ -51,7 +53,9 @@ async function open(t: TestContext, disk?: string): Promise<Rig> {
     return handler.run({ ...peer, job: VolumeJob.create(job), repository, progress, signal });
   };
   return {
-    ...{ ...base, volumes, repository },
+    ...base,
+    volumes,
+    repository,
     backUp: async (work, watch) =>
       (await run({ volume: "data", work: { $case: "backup", value: BackupWork.create(work) } }, watch)).snapshotId ??
       "",

@@ -21,7 +21,10 @@ async function open(t: TestContext, url?: string) {
   let repository = await repositories.connect({ ...location, url: url ?? location.url }, PASSPHRASE, signal);
   const data = join(repository.url, "data");
   return {
-    ...{ plain, repositories, repository, restic },
+    plain,
+    repositories,
+    repository,
+    restic,
     store: async (bytes = randomBytes(DATA_BYTES), onWaiting = (_reason: string): void => undefined) => {
       const state = { clusterId: "c", node: "m", chunks: Readable.from([bytes]), onWaiting };
       return (await repositories.storeState(repository, state, signal)).id;

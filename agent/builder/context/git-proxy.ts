@@ -50,7 +50,8 @@ export async function openGitProxy(options: Omit<Dialing, "signal">): Promise<Gi
   return {
     env: {
       ...Object.fromEntries(proxies.map((name) => [name, url])),
-      ...{ no_proxy: "", NO_PROXY: "" },
+      no_proxy: "",
+      NO_PROXY: "",
     },
     failure: () => failure,
     [Symbol.dispose]: () => {

@@ -109,7 +109,11 @@ export class Planner {
     );
     this.#args.budget.spend(costOf(settings));
     const planned: PlannedStage = {
-      ...{ from: stage, parent, image: start.image, requested: start.requested, settings },
+      from: stage,
+      parent,
+      image: start.image,
+      requested: start.requested,
+      settings,
       name: stage.name || `stage-${dockerfile.stages.indexOf(stage)}`,
       steps: parent === undefined ? [...start.steps, ...steps] : steps,
       ignoresCache: typeof noCache === "boolean" ? noCache : noCache.some((name) => name.toLowerCase() === stage.name),

@@ -133,7 +133,13 @@ function configOf(
   const tmpfs = mounts.filter(({ type }) => type === Mount_Type.TMPFS);
   return ContainerConfig.create({
     container: {
-      ...{ image, mounts, ulimits, args: run.words, user: run.user, dir: run.dir, logDriver: "none" },
+      image,
+      mounts,
+      ulimits,
+      args: run.words,
+      user: run.user,
+      dir: run.dir,
+      logDriver: "none",
       hostname: hostnameOf(request),
       hosts: lines,
       usernsMode: usernsModeOf(request, run),

@@ -150,7 +150,10 @@ export class ContainerLogs {
   #description(container: LoggedContainer & Located, { tty }: { readonly tty: boolean }): string {
     const { id, imageId, imageName, labels, name } = container;
     return JSON.stringify({
-      ...{ ID: id, Name: `/${name}`, Image: imageId, LogPath: this.pathOf(container) },
+      ID: id,
+      Name: `/${name}`,
+      Image: imageId,
+      LogPath: this.pathOf(container),
       Config: { Image: imageName, Labels: labels, Tty: tty },
     });
   }

@@ -144,7 +144,12 @@ export class StandaloneContainer {
   #stateNow(): ContainerState {
     const { error, exitCode, finishedAtMs, health, oomKilled, restarts, startedAtMs } = this.#state;
     return {
-      ...{ error, exitCode, finishedAtMs, oomKilled, restarts, startedAtMs },
+      error,
+      exitCode,
+      finishedAtMs,
+      oomKilled,
+      restarts,
+      startedAtMs,
       status: this.live.status ?? this.#phase ?? (startedAtMs === 0 ? "created" : "exited"),
       pid: this.live.running?.pid ?? 0,
       health: healthView({ health, failures: this.health?.failures ?? 0 }, this.health?.results ?? []),

@@ -91,7 +91,9 @@ export class RestrictedImages {
     const { clock, findTag, hostname, images } = this.#options;
     const { user } = this.rights;
     return new ImageLookup({
-      ...{ clock, hostname, registries: this.registries },
+      clock,
+      hostname,
+      registries: this.registries,
       images: {
         find: async (ref) => (this.usableId(ref) === undefined ? undefined : images.find(ref)),
         // These follow a successful `find`.

@@ -55,7 +55,11 @@ async function pull(
     throw noMatchingImage(parseManifest(found), wanted);
   }
   const arrival: IngestRequest = {
-    ...{ chosen, origins, feed, beside: [], from: "registry" as const },
+    chosen,
+    origins,
+    feed,
+    beside: [],
+    from: "registry" as const,
     isReplica: request.isReplica === true,
     tags: reference.digest === undefined ? [nameOf(reference)] : [],
     repositories: [`${reference.domain}/${reference.path}`],

@@ -12,10 +12,12 @@ import {
   type TableRule,
   asMessage,
   dropTable,
+  inDirection,
+  ofProtocol,
 } from "../rule-helpers.ts";
 
-const { META, compare, conntrack, meta } = expressions;
-const { CT, DIRECTION } = statements;
+const { META, meta } = expressions;
+const { DIRECTION } = statements;
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
 
@@ -53,9 +55,11 @@ export const RULES: readonly TableRule[] = [
       chain: COUNTED[name].chain,
       comment: `${name}, ${protocol}`,
       expressions: [
-        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([number]))],
-        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([COUNTED[name].direction]))],
-        ...[meta(META.L4PROTO, R.A), expressions.originalPort(R.B), statements.inSet({ name, from: R.A })],
+        ...ofProtocol(number),
+        ...inDirection(COUNTED[name].direction),
+        meta(META.L4PROTO, R.A),
+        expressions.originalPort(R.B),
+        statements.inSet({ name, from: R.A }),
         statements.returned(),
       ],
     })),

@@ -4,7 +4,7 @@
 import { expressions, nftables, statements, u16be } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
-import { type Message, PRIORITY, SOURCE, type TableRule, dropTable } from "../rule-helpers.ts";
+import { type Message, PRIORITY, SOURCE, type TableRule, dropTable, ofProtocol, toPort } from "../rule-helpers.ts";
 
 export const DNS_TABLE: Parameters<typeof nftables.addTable>[0] = {
   family: nftables.FAMILY.IPV4,
@@ -29,17 +29,15 @@ const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
 
 function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
-  const { compare, meta, payload, META } = expressions;
+  const { compare, payload } = expressions;
   const redirects = (["udp", "tcp"] as const).map((protocol) => ({
     chain: "output" as const,
     comment: `${protocol} names by port ${ports[protocol]}`,
     expressions: [
       payload({ base: "network", offset: 16, length: 4 }, R.A),
       compare(R.A, ipBytes(DNS_ADDRESS)),
-      meta(META.L4PROTO, R.A),
-      compare(R.A, Buffer.from([PROTOCOL_NUMBER[protocol]])),
-      payload({ base: "transport", offset: 2, length: 2 }, R.A),
-      compare(R.A, u16be(DNS_PORT)),
+      ...ofProtocol(PROTOCOL_NUMBER[protocol]),
+      ...toPort(DNS_PORT),
       statements.immediate(R.A, ipBytes(DNS_ADDRESS)),
       statements.immediate(R.B, u16be(ports[protocol])),
       statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
@@ -50,11 +48,13 @@ function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
     compare(R.A, ipBytes(DNS_ADDRESS)),
   ];
   const isError = [
-    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([ICMP.PROTOCOL]))],
-    ...[payload({ base: "transport", offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],
+    ...ofProtocol(ICMP.PROTOCOL),
+    payload({ base: "transport", offset: 0, length: 1 }, R.A),
+    compare(R.A, Buffer.from([ICMP.UNREACHABLE])),
     // Conntrack can send queries to a previous port for two minutes. Nothing will listen there again, so let those
     // fail.
-    ...[payload(QUOTED_PORT, R.A), compare(R.A, u16be(ports.udp))],
+    payload(QUOTED_PORT, R.A),
+    compare(R.A, u16be(ports.udp)),
   ];
   // A client gives up at once on "port unreachable". If the error is dropped, it retries and the restarted daemon
   // answers.

@@ -1,7 +1,7 @@
 // Builds the nftables table that keeps containers from link-local addresses, where clouds serve a host's credentials.
 // It filters before DNAT and routing, so it also covers an address that the host has or redirects. Pure.
 
-import { expressions, nftables, u16be } from "../../../native/index.ts";
+import { expressions, nftables } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { MESH } from "../mesh/constants.ts";
 import {
@@ -10,17 +10,18 @@ import {
   type Expression,
   type Message,
   PRIORITY,
-  R,
   type TableName,
   type TableRule,
   asMessage,
   dropTable,
   matchInterface,
   ofFamily,
+  ofProtocol,
+  toPort,
   within,
 } from "../rule-helpers.ts";
 
-const { META, VERDICT, compare, meta, payload, verdict } = expressions;
+const { META, VERDICT, verdict } = expressions;
 
 export const LINK_LOCAL_TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsswarm-link-local" };
 /** The host never routes fe80::/10. In IPv6, AWS, Google Cloud and Oracle Cloud use these unique local addresses. */
@@ -40,10 +41,7 @@ export function linkLocalRules(interfaces: readonly string[]): readonly TableRul
     accept("established connections", ESTABLISHED),
     accept("the routing mesh", to(`${MESH.host.v4}/32`)),
     ...(["udp", "tcp"] as const).map((protocol) =>
-      accept(`DNS over ${protocol}`, [
-        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER[protocol]]))],
-        ...[payload({ base: "transport", offset: 2, length: 2 }, R.A), compare(R.A, u16be(DNS_PORT))],
-      ]),
+      accept(`DNS over ${protocol}`, [...ofProtocol(PROTOCOL_NUMBER[protocol]), ...toPort(DNS_PORT)]),
     ),
     ...interfaces.flatMap((name) =>
       BLOCKED.map((subnet) => ({

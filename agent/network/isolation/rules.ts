@@ -81,7 +81,8 @@ function bridgeRules(subnets: Subnets): readonly TableRule[] {
       chain: "output",
       comment: `between containers through the gateway of ${subnet}`,
       expressions: [
-        ...[meta(META.PROTOCOL, R.A), compare(R.A, ETHER_TYPE[family])],
+        meta(META.PROTOCOL, R.A),
+        compare(R.A, ETHER_TYPE[family]),
         ...within(subnet, SOURCE),
         ...isAddress(bridgeAddresses(subnet)[0].address, SOURCE, COMPARE.NEQ),
         ...within(subnet, DESTINATION),

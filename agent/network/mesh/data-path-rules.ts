@@ -1,23 +1,25 @@
 // Builds the host rules that filter the data path port by incoming interface. A source address alone does not prove
 // that a packet comes from a node, because it can be forged, and containers are masqueraded to their node's. Pure.
 
-import { expressions, interfaceName, statements, u16be } from "../../../native/index.ts";
+import { expressions, interfaceName, statements } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { DEVICE_PREFIX } from "../local/network.ts";
 import {
   DESTINATION,
   type Expression,
   R,
+  RTN_LOCAL,
   TO_OWN_ADDRESS,
   type TableRule,
   WRONG_INTERFACE,
-  RTN_LOCAL,
   isAddress,
   ofFamily,
+  ofProtocol,
+  toPort,
 } from "../rule-helpers.ts";
 import { MESH } from "./constants.ts";
 
-const { COMPARE, META, VERDICT, compare, meta, payload, verdict } = expressions;
+const { COMPARE, META, VERDICT, compare, meta, verdict } = expressions;
 const DROP = verdict(VERDICT.DROP);
 /**
  * The regular chains that hold these rules, by base chain, so that other packets are tested only once. `guard` is on the
@@ -36,10 +38,7 @@ export interface DataPathOptions {
 /** `ofCluster` matches the VXLAN packets of the cluster's networks. */
 export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expression[]): readonly TableRule[] {
   const { bridge, dataPathAddr, dataPathPort } = options;
-  const toPort = [
-    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
-    ...[payload({ base: "transport", offset: 2, length: 2 }, R.A), compare(R.A, u16be(dataPathPort))],
-  ];
+  const toDataPath = [...ofProtocol(PROTOCOL_NUMBER.udp), ...toPort(dataPathPort)];
   const interfaces = [
     ["the default bridge", interfaceName(bridge)],
     ["the ingress network", interfaceName(MESH.hostDevice)],
@@ -58,7 +57,7 @@ export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expr
     ...Object.entries(DATA_PATH_CHAINS).map(([chain, target]) => ({
       chain,
       comment: "the data path port, by incoming interface",
-      expressions: [...toPort, statements.jump(target)],
+      expressions: [...toDataPath, statements.jump(target)],
     })),
     // The usual case comes first. Routes can be asymmetric, as when one node uses its public address and another its
     // private one.
@@ -68,7 +67,8 @@ export function dataPathRules(options: DataPathOptions, ofCluster: readonly Expr
       expressions: [
         ...ofFamily(dataPathAddr.includes(":") ? "v6" : "v4"),
         ...isAddress(dataPathAddr, DESTINATION),
-        ...[statements.fibDestinationTypeOnInterface(R.A), compare(R.A, RTN_LOCAL)],
+        statements.fibDestinationTypeOnInterface(R.A),
+        compare(R.A, RTN_LOCAL),
         statements.returned(),
       ],
     },

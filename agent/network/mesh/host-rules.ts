@@ -3,7 +3,7 @@
 // chain, and everything else is static. Pure.
 
 import { createHash } from "node:crypto";
-import { expressions, interfaceName, nftables, nftablesSets, statements, u16be } from "../../../native/index.ts";
+import { expressions, interfaceName, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { DATA_PATH_CHAINS, type DataPathOptions, dataPathRules } from "./data-path-rules.ts";
@@ -11,7 +11,6 @@ import { MESH } from "./constants.ts";
 import { type MeshPlan, type MeshPort, type AddressPair, portKey } from "./plan.ts";
 import {
   DESTINATION,
-  type TableRule,
   type Message,
   PRIORITY,
   R,
@@ -19,16 +18,20 @@ import {
   TO_OWN_PORT,
   TRANSLATED,
   type TableName,
+  type TableRule,
   UNSOLICITED,
   asMessage,
+  dnatExemptions,
+  dnatTargetBytes,
   dropTable,
   elementKey,
   hostU32,
+  inDirection,
   lengthOf,
-  dnatExemptions,
   ofFamily,
-  dnatTargetBytes,
+  ofProtocol,
   ruleText,
+  toPort,
   within,
 } from "../rule-helpers.ts";
 
@@ -37,8 +40,8 @@ type BaseChain = Parameters<typeof nftables.addBaseChain>[1];
 
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
-const { CT, NF_FAMILY } = statements;
-const { COMPARE, META, VERDICT, compare, conntrack, mask, meta, payload, verdict } = expressions;
+const { NF_FAMILY } = statements;
+const { COMPARE, META, VERDICT, compare, mask, meta, payload, verdict } = expressions;
 
 export const HOST_TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsm" };
 export const PORTS: SetName = { ...HOST_TABLE, set: "ports" };
@@ -50,7 +53,6 @@ const VNIS: SetName = { ...HOST_TABLE, set: "vnis" };
 /** Where the IDs of anonymous maps start. Named maps all use ID 1. */
 const FIRST_MAP_ID = 1_000;
 /** VXLAN packet fields, as offsets from the UDP header: the destination port, and the VNI plus a reserved byte. */
-const UDP_PORT = { base: "transport", offset: 2, length: 2 } as const;
 const VXLAN_VNI = { base: "transport", offset: 12, length: 4 } as const;
 const NOBODY = "nobody";
 
@@ -84,8 +86,8 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
     comment: `encapsulated packets of the cluster's networks come from its nodes, ${family}`,
     expressions: [
       ...ofFamily(family),
-      ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.udp]))],
-      ...[payload(UDP_PORT, R.A), compare(R.A, u16be(dataPathPort))],
+      ...ofProtocol(PROTOCOL_NUMBER.udp),
+      ...toPort(dataPathPort),
       // The sender comes first, so that packets from nodes need only one lookup.
       payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
@@ -151,7 +153,7 @@ export function hostRules(options: HostOptions): readonly TableRule[] {
         ...ofFamily("v4"),
         ...within("127.0.0.0/8", DESTINATION),
         // Exempts replies to a client on 127.0.0.1, whose address has been restored by now.
-        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([statements.DIRECTION.ORIGINAL]))],
+        ...inDirection(statements.DIRECTION.ORIGINAL),
         verdict(VERDICT.DROP),
       ],
     },
@@ -180,10 +182,7 @@ export function hostRules(options: HostOptions): readonly TableRule[] {
     {
       chain: NOBODY,
       comment: "no task answers for the port: TCP",
-      expressions: [
-        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.tcp]))],
-        statements.reject("tcpReset"),
-      ],
+      expressions: [...ofProtocol(PROTOCOL_NUMBER.tcp), statements.reject("tcpReset")],
     },
     { chain: NOBODY, comment: "no task answers for the port", expressions: [statements.reject("unreachable")] },
   ];

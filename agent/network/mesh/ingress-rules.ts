@@ -8,18 +8,20 @@ import { ipBytes } from "../../../proto/base/ip.ts";
 import { type SetName, familiesOf } from "./host-rules.ts";
 import {
   DESTINATION,
-  type TableRule,
   type Message,
   PRIORITY,
   R,
   SOURCE,
+  type TableRule,
   UNRELATED,
   WRONG_INTERFACE,
   asMessage,
   dropTable,
   hostU32,
+  inDirection,
   lengthOf,
   ofFamily,
+  ofProtocol,
   outside,
   within,
 } from "../rule-helpers.ts";
@@ -85,7 +87,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
   ];
   const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
     ...ofFamily(family),
-    ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([TCP]))],
+    ...ofProtocol(TCP),
     ...within(plan.subnets[family] ?? "", DESTINATION),
     statements.fibDestinationPresent(R.A),
     compare(R.A, Buffer.from([0])),
@@ -173,7 +175,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: "replies return through the node where the client connected",
       expressions: [
-        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.REPLY]))],
+        ...inDirection(DIRECTION.REPLY),
         conntrack(CT.MARK, R.A),
         statements.setMeta(META.MARK, R.A),
         verdict(VERDICT.ACCEPT),
@@ -183,7 +185,9 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: "which node the client came in by",
       expressions: [
-        ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_NEW), compare(R.A, hostU32(0), COMPARE.NEQ)],
+        conntrack(CT.STATE, R.A),
+        mask(R.A, STATE_NEW),
+        compare(R.A, hostU32(0), COMPARE.NEQ),
         ...cameBy(devices.vxlan),
         payload(SOURCE_NODE, R.A),
         statements.setConntrack({ key: CT.MARK }, R.A),
@@ -194,7 +198,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: `tasks of internal networks have no way out, ${family}`,
       expressions: [
-        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
+        ...inDirection(DIRECTION.ORIGINAL),
         ...ofFamily(family),
         payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
         statements.inSet({ name: INTERNAL_ONLY[family].set, from: R.A }),

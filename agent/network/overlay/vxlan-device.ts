@@ -11,7 +11,7 @@ import {
   rtnetlinkNamespaces,
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
 import { type LocalDataPath, vxlanSource } from "../path/source-address.ts";
 
@@ -95,7 +95,7 @@ export async function createVxlanDevice(
     const message = rtnetlinkLinks.makeVxlan({ ...device, name: rtnetlinkLinks.namePattern(device.name) });
     await space.makeInside(message, device.isTunnelled ? tunnel : undefined);
   } catch (error) {
-    if (!hasErrno(error, "EEXIST")) throw error;
+    if (!isSwarmError(error) || !hasErrno(error, "EEXIST")) throw error;
     // The ingress network is created with the cluster.
     const way =
       network === "ingress"

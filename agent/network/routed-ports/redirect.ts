@@ -5,7 +5,7 @@ import { expressions, nftables, rtnetlink, rtnetlinkRouting, statements, u16be }
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { MESH } from "../mesh/constants.ts";
-import { DESTINATION, type Message, PRIORITY, R, SOURCE, dropTable, isAddress } from "../rule-helpers.ts";
+import { DESTINATION, type Message, PRIORITY, R, SOURCE, dropTable, isAddress, ofProtocol } from "../rule-helpers.ts";
 
 const TABLE = { family: nftables.FAMILY.IPV4, table: "tsswarm-routes" } as const;
 const CHAIN = { ...TABLE, chain: "listeners" } as const;
@@ -14,7 +14,7 @@ const REPLY_PRIORITY = 100;
 
 /** Returns one transaction that writes the whole table. `targets` holds an IPv4 address for each port. */
 export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<number, string>): readonly Message[] {
-  const { META, compare, meta, payload } = expressions;
+  const { compare, payload } = expressions;
   return [
     ...dropTable(TABLE),
     nftables.addTable(TABLE),
@@ -25,8 +25,9 @@ export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<nu
         expressions: [
           ...isAddress(MESH.host.v4, SOURCE),
           ...isAddress(ingressAddress, DESTINATION),
-          ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([PROTOCOL_NUMBER.tcp]))],
-          ...[payload({ base: "transport", offset: 2, length: 2 }, R.B), compare(R.B, u16be(port))],
+          ...ofProtocol(PROTOCOL_NUMBER.tcp),
+          payload({ base: "transport", offset: 2, length: 2 }, R.B),
+          compare(R.B, u16be(port)),
           statements.immediate(R.A, ipBytes(address)),
           statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
         ],

@@ -7,7 +7,16 @@ import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import type { AddressTarget } from "../direct/address-directory.ts";
 import { rotated } from "../mesh/plan.ts";
-import { DESTINATION, type TableRule, type Message, PRIORITY, R, asMessage, dropTable } from "../rule-helpers.ts";
+import {
+  DESTINATION,
+  type Message,
+  PRIORITY,
+  R,
+  type TableRule,
+  asMessage,
+  dropTable,
+  ofProtocol,
+} from "../rule-helpers.ts";
 import { hostU32, lengthOf, ofFamily } from "../rule-helpers.ts";
 import { type QueueKind, queueRules } from "./queue-rules.ts";
 
@@ -15,7 +24,7 @@ type SetName = Parameters<typeof nftablesSets.addSet>[0];
 
 const { TYPE } = nftablesSets;
 const { NF_FAMILY } = statements;
-const { META, compare, meta, payload } = expressions;
+const { payload } = expressions;
 
 export const VIP_TABLE: Parameters<typeof nftables.addTable>[0] = {
   family: nftables.FAMILY.INET,
@@ -72,12 +81,7 @@ function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
       {
         chain: "refuse",
         comment: `reset what leads to nobody, ${family}`,
-        expressions: [
-          ...isGone,
-          meta(META.L4PROTO, R.A),
-          compare(R.A, Buffer.from([PROTOCOL_NUMBER.tcp])),
-          statements.reject("tcpReset"),
-        ],
+        expressions: [...isGone, ...ofProtocol(PROTOCOL_NUMBER.tcp), statements.reject("tcpReset")],
       },
       {
         chain: "refuse",

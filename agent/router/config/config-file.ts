@@ -141,7 +141,10 @@ const DEFAULTS = [
   "retries 3",
   "option redispatch 1",
   // Detects a lost task even without the daemon. tcp-ut would also cut uploads to a task that is slow to read.
-  ...["option srvtcpka", "srvtcpka-idle 5s", "srvtcpka-intvl 2s", "srvtcpka-cnt 4"],
+  "option srvtcpka",
+  "srvtcpka-idle 5s",
+  "srvtcpka-intvl 2s",
+  "srvtcpka-cnt 4",
   "option abortonclose",
   "option http-no-delay",
   "option idle-close-on-response",

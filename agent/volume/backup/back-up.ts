@@ -87,8 +87,14 @@ async function backUp(
     remote,
     {
       description: {
-        ...{ volume: name, stack: labels[STACK_LABEL] ?? "", node, clusterId, series: remote.repository.series },
-        ...{ sizeBytes, entries, capacityBytes: sizedOptions(options)?.capacityBytes ?? 0 },
+        volume: name,
+        stack: labels[STACK_LABEL] ?? "",
+        node,
+        clusterId,
+        series: remote.repository.series,
+        sizeBytes,
+        entries,
+        capacityBytes: sizedOptions(options)?.capacityBytes ?? 0,
       },
       mounts: [{ source: dir, target: `/${FILES_DIR}` }],
       files: { [MANIFEST_FILE]: JSON.stringify(manifest) },

@@ -133,7 +133,11 @@ export class Restic {
     const exit = await supervise(
       (kill) => startConfined(program, kill),
       {
-        ...{ clock, limits, input: command.input, onOutput: command.onOutput ?? collect, onWritten: command.onWritten },
+        clock,
+        limits,
+        input: command.input,
+        onOutput: command.onOutput ?? collect,
+        onWritten: command.onWritten,
         onErrors: command.onErrors,
         failure: (stopped) => stoppedFailure(repository, stopped),
       },

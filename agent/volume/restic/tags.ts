@@ -38,9 +38,17 @@ export function backupOf(snapshot: unknown): StoredBackup | undefined {
   const volume = text("volume");
   if (Number.isNaN(createdAtMs) || tags.includes(STATE) === (volume !== "")) return undefined;
   return {
-    ...{ id, kind: volume === "" ? "cluster" : "volume", createdAtMs, volume },
-    ...{ stack: text("stack"), node: text("node"), clusterId: text("cluster"), series: text("series") },
-    ...{ sizeBytes: count("bytes"), entries: count("entries"), capacityBytes: count("capacity") },
+    id,
+    kind: volume === "" ? "cluster" : "volume",
+    createdAtMs,
+    volume,
+    stack: text("stack"),
+    node: text("node"),
+    clusterId: text("cluster"),
+    series: text("series"),
+    sizeBytes: count("bytes"),
+    entries: count("entries"),
+    capacityBytes: count("capacity"),
   };
 }
 

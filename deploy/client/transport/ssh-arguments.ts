@@ -1,5 +1,6 @@
 // The arguments that make the system's ssh run a command on another host.
 
+import { shellWord } from "../../../proto/base/shell.ts";
 import type { SshEndpoint } from "../contexts/endpoint.ts";
 
 const OPTIONS = ["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10"];
@@ -17,10 +18,8 @@ export function sshArguments(
     ...(mayPrompt ? [] : ["-o", "BatchMode=yes"]),
     ...(user === undefined ? [] : ["-l", user]),
     ...(port === undefined ? [] : ["-p", String(port)]),
-    ...["--", host, ...command.map(quoted)],
+    "--",
+    host,
+    ...command.map(shellWord),
   ];
-}
-
-function quoted(word: string): string {
-  return /^[\w-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

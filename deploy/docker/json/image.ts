@@ -31,8 +31,15 @@ const CONFIG_DEFAULTS: JsonObject = {
 /** Before API 1.50, an image's configuration had the shape of a container's. */
 const LEGACY_CONFIG_DEFAULTS: JsonObject = {
   ...CONFIG_DEFAULTS,
-  ...{ Hostname: "", Domainname: "", Image: "", Tty: false, OpenStdin: false, StdinOnce: false },
-  ...{ AttachStdin: false, AttachStdout: false, AttachStderr: false },
+  Hostname: "",
+  Domainname: "",
+  Image: "",
+  Tty: false,
+  OpenStdin: false,
+  StdinOnce: false,
+  AttachStdin: false,
+  AttachStdout: false,
+  AttachStderr: false,
 };
 
 /** As `image inspect` prints it. */

@@ -77,8 +77,12 @@ export function privateAptOptions({
 }: Readonly<Record<"architecture" | "state", string>>): readonly string[] {
   mkdirSync(join(state, "partial"), { recursive: true });
   const settings = [
-    ...[`APT::Architecture=${architecture}`, `APT::Architectures=${architecture}`, "Acquire::Languages=none"],
-    ...[`Dir::State::Lists=${state}`, "Dir::State::status=/dev/null", `Dir::Cache=${state}`],
+    `APT::Architecture=${architecture}`,
+    `APT::Architectures=${architecture}`,
+    "Acquire::Languages=none",
+    `Dir::State::Lists=${state}`,
+    "Dir::State::status=/dev/null",
+    `Dir::Cache=${state}`,
     // apt's own user cannot enter the directory.
     `APT::Sandbox::User=${userInfo().username}`,
   ];

@@ -68,7 +68,11 @@ export async function planRecovery(
   const view = store.view();
   const { volumes, warnings } = volumesToRecover(view, { state, backups: listing.backups });
   const recovery = {
-    ...{ rehearsal: rehearse, startedAtMs: 0, url: repository.url, backupId: state.id, backupAtMs: state.createdAtMs },
+    rehearsal: rehearse,
+    startedAtMs: 0,
+    url: repository.url,
+    backupId: state.id,
+    backupAtMs: state.createdAtMs,
     lostNodes: lostNodesOf(view),
     volumes: withSkipped(volumes, skip),
     serviceIds: view.services
@@ -81,7 +85,11 @@ export async function planRecovery(
   const lacked = missingImages.map(({ name }) => name);
   const before = destination.repository?.url;
   return {
-    ...{ recovery, repository, needsKey, missingImages, destinationId: destination.id },
+    recovery,
+    repository,
+    needsKey,
+    missingImages,
+    destinationId: destination.id,
     warnings: [
       ...(before === repository.url
         ? []

@@ -89,7 +89,15 @@ function listed(view: ReadTx, backup: StoredBackup, destination: NormalizedBacku
   const state = view.backupStates.byVolume(volume).find(({ destinationId }) => destinationId === destination.id);
   const schedules = state?.schedules.filter((each) => scheduleIds.includes(each.id)) ?? [];
   return {
-    ...{ id, stack, node, clusterId, createdAtMs, sizeBytes, capacityBytes, volume, destination: destination.name },
+    id,
+    stack,
+    node,
+    clusterId,
+    createdAtMs,
+    sizeBytes,
+    capacityBytes,
+    volume,
+    destination: destination.name,
     ...listedSeries(series, repositoryOf(destination)),
     schedules: schedules.flatMap(({ schedule }) => schedule?.cron ?? []),
     isDamaged: backup.isDamaged === true,

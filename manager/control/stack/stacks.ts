@@ -169,7 +169,10 @@ function defaultTimeoutMs({ real, steps, view }: Draft): number {
 
 function plannedSteps({ steps }: Draft): readonly PlannedStep[] {
   return steps.map(({ step: { kind, action, name, after }, differences = [] }) => ({
-    ...{ kind, action, name, differences },
+    kind,
+    action,
+    name,
+    differences,
     after: after.map((position) => steps[position]?.step.name ?? ""),
   }));
 }

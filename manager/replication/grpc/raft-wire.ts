@@ -38,7 +38,17 @@ export function messageToWire(m: Message, membership: Membership = NO_MEMBERSHIP
   if (type === undefined) return undefined;
   const { to, from, term, logTerm, index, entries, commit, reject, rejectHint, context, snapshot } = m;
   return {
-    ...{ type, to, from, term, logTerm, index, entries, commit, reject, rejectHint, context },
+    type,
+    to,
+    from,
+    term,
+    logTerm,
+    index,
+    entries,
+    commit,
+    reject,
+    rejectHint,
+    context,
     snapshot:
       snapshot === null
         ? undefined

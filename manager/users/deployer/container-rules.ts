@@ -19,8 +19,15 @@ import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules
 /** The others write to the host's journal or connect from the host. */
 const LOG_DRIVERS: readonly string[] = ["", "json-file", "local", "none", REDIS_DRIVER];
 const LOG_OPTIONS: readonly string[] = [
-  ...["max-size", "max-file", "compress", "mode", "max-buffer-size"],
-  ...["labels", "labels-regex", "env", "env-regex"],
+  "max-size",
+  "max-file",
+  "compress",
+  "mode",
+  "max-buffer-size",
+  "labels",
+  "labels-regex",
+  "env",
+  "env-regex",
 ];
 /** A tag of only these fields and separators cannot pass for another container's. */
 const OWN_TAG = /^(?:\{\{\s*\.(?:Name|ID|FullID|ImageName|ImageID)\s*\}\}|[ /|:.-])*$/;
@@ -71,8 +78,12 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   labels: checkStackLabel,
   noNewPrivileges: "any",
   healthcheck: fields<HealthConfig>({
-    ...{ test: "any", intervalMs: "any", timeoutMs: "any" },
-    ...{ retries: "any", startPeriodMs: "any", startIntervalMs: "any" },
+    test: "any",
+    intervalMs: "any",
+    timeoutMs: "any",
+    retries: "any",
+    startPeriodMs: "any",
+    startIntervalMs: "any",
   }),
   init: "any",
   oomScoreAdj: (score, { review }) => {
@@ -138,6 +149,11 @@ function fileRule(noun: FileKindName): (reference: FileReference, scope: Service
       else if (!review.owns(file.spec))
         review.requireGrant(`using ${noun} ${file.spec.name}`, { kind: noun, value: file.spec.name });
     },
-    ...{ name: "any", version: "any", target: "any", uid: "any", gid: "any", mode: "any" },
+    name: "any",
+    version: "any",
+    target: "any",
+    uid: "any",
+    gid: "any",
+    mode: "any",
   });
 }

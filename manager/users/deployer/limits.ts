@@ -40,12 +40,16 @@ interface Measure {
 const MEASURES: readonly Measure[] = [
   { key: "replicas", noun: "replicas", perTask: () => 1, print: String },
   {
-    ...{ key: "nanoCpus", noun: "CPUs", print: printCpus },
+    key: "nanoCpus",
+    noun: "CPUs",
+    print: printCpus,
     perTask: ({ limits, reservations }) =>
       Math.max(limits.nanoCpus && NANO_CPUS_MIN, limits.nanoCpus, reservations.nanoCpus),
   },
   {
-    ...{ key: "memoryBytes", noun: "memory", print: printBytes },
+    key: "memoryBytes",
+    noun: "memory",
+    print: printBytes,
     perTask: ({ limits, reservations }) => Math.max(limits.memoryBytes, reservations.memoryBytes),
   },
 ];

@@ -1,5 +1,6 @@
 // Collects everything that a deployer's request lacks, so that one denial names it all.
 
+import { shellWord } from "../../../proto/base/shell.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { type Grant, isGranted } from "../../../proto/model/users/grants.ts";
@@ -75,7 +76,7 @@ export class Review {
   missingGrant(what: string, { kind, value }: Grant): void {
     const text = `${kind}=${value}`.slice(0, TEXT_LENGTH_MAX);
     this.reject(`${what} requires the grant ${text}`);
-    this.#flags.add(`--allow-add ${/^[\w=/.:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`}`);
+    this.#flags.add(`--allow-add ${shellWord(text)}`);
   }
 
   owns(object: Pick<Labelled, "labels">): boolean {

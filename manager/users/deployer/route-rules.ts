@@ -20,13 +20,27 @@ import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules
 
 const ROUTE_RULES: Rules<RouteConfig> = {
   // checkHosts checks these together.
-  ...{ hosts: "any", path: "any", tls: "any" },
-  ...{ port: "any", protocol: "any", http: "any", sticky: "any", allow: "any", drainTimeoutMs: "any" },
+  hosts: "any",
+  path: "any",
+  tls: "any",
+  port: "any",
+  protocol: "any",
+  http: "any",
+  sticky: "any",
+  allow: "any",
+  drainTimeoutMs: "any",
   certSecret: usable("secret"),
   keySecret: usable("secret"),
   options: fields<RouteOptions>({
-    ...{ exact: "any", stripPrefix: "any", redirect: "any", requestHeaders: "any", responseHeaders: "any" },
-    ...{ hsts: "any", compress: "any", rateLimit: "any", bodyBytesMax: "any" },
+    exact: "any",
+    stripPrefix: "any",
+    redirect: "any",
+    requestHeaders: "any",
+    responseHeaders: "any",
+    hsts: "any",
+    compress: "any",
+    rateLimit: "any",
+    bodyBytesMax: "any",
     basicAuthSecret: usable("secret"),
     errorPageConfig: usable("config"),
     forwardAuth: fields<RouteOptions_ForwardAuth>({

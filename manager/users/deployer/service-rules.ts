@@ -39,8 +39,13 @@ const resources = fields<Resources>({
 });
 
 const updateConfig = fields<UpdateConfig>({
-  ...{ parallelism: "any", delayMs: "any", monitorMs: "any", failureAction: "any" },
-  ...{ maxFailureRatio: "any", order: "any", progressDeadlineMs: "any" },
+  parallelism: "any",
+  delayMs: "any",
+  monitorMs: "any",
+  failureAction: "any",
+  maxFailureRatio: "any",
+  order: "any",
+  progressDeadlineMs: "any",
 });
 
 const schedule = fields<CronSchedule>({ expression: "any", timeZone: "any", concurrency: "any" });
@@ -60,8 +65,13 @@ export const TASK_RULES: Rules<TaskSpec> = {
     maxDelayMs: "any",
   }),
   placement: fields<Placement>({
-    ...{ constraints: "any", maxReplicasPerNode: "any", preferences: "any", platforms: "any" },
-    ...{ strategy: "any", affinities: each(checkAffinity), imagePlatforms: "any" },
+    constraints: "any",
+    maxReplicasPerNode: "any",
+    preferences: "any",
+    platforms: "any",
+    strategy: "any",
+    affinities: each(checkAffinity),
+    imagePlatforms: "any",
   }),
   forceUpdate: "any",
   networks: each(checkAttachment),
@@ -85,8 +95,13 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   routes: checkRoutes,
   backups: checkBackupSchedules,
   autoscale: fields<AutoscalePolicy>({
-    ...{ min: "any", max: "any", downDelayMs: "any", idleMs: "any" },
-    ...{ requestsPerSecond: "any", nanoCpus: "any", memoryBytes: "any" },
+    min: "any",
+    max: "any",
+    downDelayMs: "any",
+    idleMs: "any",
+    requestsPerSecond: "any",
+    nanoCpus: "any",
+    memoryBytes: "any",
   }),
 };
 

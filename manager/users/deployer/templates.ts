@@ -34,7 +34,9 @@ export function checkActions(
 
 export function checkTemplates(container: ContainerSpec, { planned, review }: ServiceScope): void {
   const texts = [
-    ...[container.hostname, ...container.env, logConfigOf(container).options["tag"] ?? ""],
+    container.hostname,
+    ...container.env,
+    logConfigOf(container).options["tag"] ?? "",
     ...container.mounts.flatMap(({ source, target, volumeLabels }) => [source, target, ...Object.values(volumeLabels)]),
   ];
   for (const text of texts) checkActions(text, review);

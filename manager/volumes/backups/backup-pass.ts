@@ -34,8 +34,14 @@ const UNSCHEDULED_MS = 3_600_000;
 const STATE_WAIT_MS = 15 * 60_000;
 
 const WATCHED_KINDS: ReadonlySet<string> = new Set([
-  ...["backupDestination", "backupState", "cluster", "node"],
-  ...["volume", "volumeJob", "volumeMove", "volumeRestore"],
+  "backupDestination",
+  "backupState",
+  "cluster",
+  "node",
+  "volume",
+  "volumeJob",
+  "volumeMove",
+  "volumeRestore",
 ]);
 
 interface Run {

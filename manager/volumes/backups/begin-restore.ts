@@ -70,8 +70,18 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const id = newId();
   const restore = withMeta(
     VolumeRestore.create({
-      ...{ id, volume, nodeId: node.id, hostname: nodeName(node) },
-      ...{ destinationName, snapshotId, overwrite, stop, groupId, services, needs, phaseAtMs: tx.atMs },
+      id,
+      volume,
+      nodeId: node.id,
+      hostname: nodeName(node),
+      destinationName,
+      snapshotId,
+      overwrite,
+      stop,
+      groupId,
+      services,
+      needs,
+      phaseAtMs: tx.atMs,
     }),
   );
   const refusal =
@@ -83,7 +93,11 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const mount = sized ?? mounts[0];
   const label = stack === "" ? mount?.volumeStack : stack;
   const value = RestoreWork.create({
-    ...{ snapshotId, overwrite, stack, stagedId: id, destinationId: destination.id },
+    snapshotId,
+    overwrite,
+    stack,
+    stagedId: id,
+    destinationId: destination.id,
     options: sized?.volumeOptions ?? {},
     labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });

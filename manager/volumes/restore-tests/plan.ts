@@ -59,7 +59,10 @@ export function planTest(tx: ReadTx, request: TestRequest, newId: NewId): TestPl
       `node ${hostname} runs a release older than ${firstReleaseOfLevel(RESTORE_TESTS.level)}: upgrade it`,
     );
   const value = {
-    ...{ snapshotId, destinationId: destination.id, stagedId: id, options: sized?.volumeOptions ?? {} },
+    snapshotId,
+    destinationId: destination.id,
+    stagedId: id,
+    options: sized?.volumeOptions ?? {},
     // A deployer's image gets only its stack's data, whoever starts the test.
     stack: request.stack || (owner?.mount.volumeStack ?? ""),
     command: owner && testCommandOf(owner, { id, node, spec }),

@@ -24,8 +24,18 @@ const HSTS = /^max-age=\d{1,10}(?: ?; ?(?:includeSubDomains|preload)){0,2};?$/i;
 export const REDIRECT_STATUSES: readonly number[] = [301, 302, 303, 307, 308];
 /** With another value, a router and its peer would disagree on where a message goes, where it ends or how it is encoded. */
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
-  ...["host", "connection", "keep-alive", "proxy-connection", "upgrade", "http2-settings", "expect"],
-  ...["content-length", "content-encoding", "transfer-encoding", "te", "trailer"],
+  "host",
+  "connection",
+  "keep-alive",
+  "proxy-connection",
+  "upgrade",
+  "http2-settings",
+  "expect",
+  "content-length",
+  "content-encoding",
+  "transfer-encoding",
+  "te",
+  "trailer",
 ]);
 
 /** Why the options are invalid. Undefined if they are valid. */

@@ -32,8 +32,14 @@ export interface LoggedContainer {
 }
 
 const SAMPLE: LoggedContainer = {
-  ...{ id: "0".repeat(64), name: "name", imageId: `sha256:${"0".repeat(64)}`, imageName: "image" },
-  ...{ labels: {}, env: [], args: ["command"], hostname: "host" },
+  id: "0".repeat(64),
+  name: "name",
+  imageId: `sha256:${"0".repeat(64)}`,
+  imageName: "image",
+  labels: {},
+  env: [],
+  args: ["command"],
+  hostname: "host",
 };
 
 /** Returns undefined without a tag, or with an invalid one, which `checkAttributeOption` has warned about. */
@@ -81,12 +87,24 @@ function variablesOf(env: readonly string[]): (readonly [string, string])[] {
 function renderTag(tag: string, container: LoggedContainer): string {
   const { args, hostname, id, imageId, imageName, name } = container;
   const fields = {
-    ...{ ID: id.slice(0, 12), FullID: id, ContainerID: id, Name: name, ContainerName: `/${name}` },
-    ...{ ImageID: imageId.slice(0, 12), ImageFullID: imageId, ContainerImageID: imageId },
-    ...{ ImageName: imageName, ContainerImageName: imageName },
-    ...{ Command: args.join(" "), ContainerEntrypoint: args[0] ?? "", ContainerArgs: args.slice(1) },
+    ID: id.slice(0, 12),
+    FullID: id,
+    ContainerID: id,
+    Name: name,
+    ContainerName: `/${name}`,
+    ImageID: imageId.slice(0, 12),
+    ImageFullID: imageId,
+    ContainerImageID: imageId,
+    ImageName: imageName,
+    ContainerImageName: imageName,
+    Command: args.join(" "),
+    ContainerEntrypoint: args[0] ?? "",
+    ContainerArgs: args.slice(1),
     // Collectors' filters match on Docker's name.
-    ...{ ContainerLabels: container.labels, ContainerEnv: container.env, Hostname: hostname, DaemonName: "docker" },
+    ContainerLabels: container.labels,
+    ContainerEnv: container.env,
+    Hostname: hostname,
+    DaemonName: "docker",
   };
   const template = compileFileTemplateText(tag, {});
   for (const [field] of template.fields)

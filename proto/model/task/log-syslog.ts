@@ -4,8 +4,13 @@ import { invalid } from "../../base/errors.ts";
 import type { LogConfig } from "../../gen/specs.ts";
 
 export const SYSLOG_OPTIONS: readonly string[] = [
-  ...["syslog-address", "syslog-facility", "syslog-format"],
-  ...["syslog-tls-ca-cert", "syslog-tls-cert", "syslog-tls-key", "syslog-tls-skip-verify"],
+  "syslog-address",
+  "syslog-facility",
+  "syslog-format",
+  "syslog-tls-ca-cert",
+  "syslog-tls-cert",
+  "syslog-tls-key",
+  "syslog-tls-skip-verify",
 ];
 
 export type SyslogAddress =

@@ -30,9 +30,16 @@ export interface TemplateContext {
 const STEPS_MAX = 10_000;
 const TEXT_BYTES_MAX = 65_536;
 const FIELDS: readonly string[] = [
-  ...["Service.ID", "Service.Name", "Service.Labels"],
-  ...["Node.ID", "Node.Hostname", "Node.Platform.OS", "Node.Platform.Architecture"],
-  ...["Task.ID", "Task.Name", "Task.Slot"],
+  "Service.ID",
+  "Service.Name",
+  "Service.Labels",
+  "Node.ID",
+  "Node.Hostname",
+  "Node.Platform.OS",
+  "Node.Platform.Architecture",
+  "Task.ID",
+  "Task.Name",
+  "Task.Slot",
 ];
 /** Any label may follow this prefix. */
 const LABELS = "Service.Labels.";

@@ -79,7 +79,12 @@ export async function openBuildNode(name: string, cacheBytes?: number, userns?: 
   if ((await images.find(BASE)) === undefined) await importBase(images, BASE, busyboxTar());
   const { close: closeEngine, engine } = await openEngine(bed, name, userns && { userns });
   const builds = openBuilder({
-    ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
+    ...common,
+    records,
+    images,
+    engine,
+    cacheBytes,
+    runDir: join(dir, "run"),
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),
     strict: new Set(),

@@ -17,8 +17,17 @@ export function busyboxFiles(): Buffer {
 
 /** The docker CLI sends these empty, and they read back that way. */
 const CLI_HOST_CONFIG = {
-  ...{ PortBindings: {}, Dns: [], DnsOptions: [], DnsSearch: [], Devices: [], Ulimits: [], BlkioWeightDevice: [] },
-  ...{ BlkioDeviceReadBps: [], BlkioDeviceWriteBps: [], BlkioDeviceReadIOps: [], BlkioDeviceWriteIOps: [] },
+  PortBindings: {},
+  Dns: [],
+  DnsOptions: [],
+  DnsSearch: [],
+  Devices: [],
+  Ulimits: [],
+  BlkioWeightDevice: [],
+  BlkioDeviceReadBps: [],
+  BlkioDeviceWriteBps: [],
+  BlkioDeviceReadIOps: [],
+  BlkioDeviceWriteIOps: [],
 };
 
 async function create(

@@ -49,7 +49,10 @@ export async function startRedis({ api, lab }: StandaloneNode, options: TestRedi
     (await container.exec(["redis-cli", "-s", "/data/socket", "-a", REDIS_PASSWORD, ...words])).stdout.trim();
   const addr = `${lab.address("m1")}:${port}`;
   return {
-    ...{ port, addr, cli, url: `redis://:${REDIS_PASSWORD}@${addr}` },
+    port,
+    addr,
+    cli,
+    url: `redis://:${REDIS_PASSWORD}@${addr}`,
     signal: async (name) => {
       await api.ok(`POST /containers/${container.getId()}/kill?signal=${name}`);
     },

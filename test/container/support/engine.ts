@@ -70,7 +70,12 @@ export async function openEngine(
   const volumes = new LocalVolumes({ dir: join(bed.base, state, "volumes"), clock, random, logger });
   const logs = openLogs(join(bed.base, state), stopping.signal, logOptions);
   const engine = new ContainerEngine({
-    ...{ clock, dockerPaths, logger, network, random, volumes },
+    clock,
+    dockerPaths,
+    logger,
+    network,
+    random,
+    volumes,
     runtime: openContainerRuntime({ clock, shimPath }),
     ...(userns && { userns }),
     images: { provide: () => Promise.resolve(image) },

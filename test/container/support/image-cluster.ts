@@ -171,7 +171,8 @@ export class ImageCluster {
     const origins = this.#running()
       .filter((name) => name !== id && this.on(name).digests().includes(image.digest))
       .map((name): Origin => ({
-        ...{ name, repository: undefined },
+        name,
+        repository: undefined,
         manifest: (digest) => this.on(name).manifest(digest),
         blob: ({ digest }, range) => this.on(name).blob(digest, range, signal),
       }));

@@ -136,7 +136,12 @@ async function start(
       () => `pebble starts: ${log}`,
     );
     return {
-      ...{ directoryUrl, caFile, caPem, rootPem, stop, rootFile: await save("root.pem", rootPem) },
+      directoryUrl,
+      caFile,
+      caPem,
+      rootPem,
+      stop,
+      rootFile: await save("root.pem", rootPem),
       flags: ["--acme-directory", directoryUrl, "--acme-ca", caFile],
       log: () => log,
       issued: () => log.split("Issued certificate serial").length - 1,

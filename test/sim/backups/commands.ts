@@ -72,7 +72,9 @@ export class BackupCommands {
 
   async restore(control: ClusterControl, volume: string): Promise<void> {
     const request = {
-      ...{ volume, destination: DESTINATION, target: "" },
+      volume,
+      destination: DESTINATION,
+      target: "",
       backupRef: this.#pick(["", ...this.#world.repository.list(volume).map(({ id }) => id)]),
       nodeRef: this.#random.float() < 0.3 ? this.#pick(WORKERS) : "",
       overwrite: this.#random.float() < 0.8,

@@ -33,9 +33,13 @@ export class NodeCopies {
 
   reports(): readonly VolumeReport[] {
     return [...this.#copies.values()].map((copy) => ({
-      ...{ name: copy.name, createdAtMs: copy.createdAtMs },
+      name: copy.name,
+      createdAtMs: copy.createdAtMs,
       disk: { ...diskOf(copy), ...sizedOptions(copy.options), replicatedAtMs: copyOf(copy).replicatedAtMs ?? 0 },
-      ...{ present: true, hasData: true, removed: false, shared: false },
+      present: true,
+      hasData: true,
+      removed: false,
+      shared: false,
     }));
   }
 

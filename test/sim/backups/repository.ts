@@ -61,8 +61,14 @@ export class SimRepository {
       forget: (_repository, ids, signal) => slowly(signal, () => this.#remove(ids)),
       prune: (_repository, _extent, signal) => slowly(signal, () => undefined),
       isIndexSound: (_repository, signal) => slowly(signal, () => true),
-      ...{ connect: unused, removeKey: unused, repairIndex: unused, findDamage: unused, unlock: unused },
-      ...{ storeState: unused, fetchBlob: unused, fetchState: unused },
+      connect: unused,
+      removeKey: unused,
+      repairIndex: unused,
+      findDamage: unused,
+      unlock: unused,
+      storeState: unused,
+      fetchBlob: unused,
+      fetchState: unused,
     };
   }
 

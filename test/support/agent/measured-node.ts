@@ -12,8 +12,17 @@ export const START_MS: number = Date.UTC(2026, 0, 2, 3);
 
 export function containerSample(name: string, cpuSeconds: number): ContainerSample {
   return {
-    ...{ id: name, name, image: "", startedAtMs: 0, processes: 1, devices: [], readBytes: 0, writtenBytes: 0 },
-    ...{ cpuUs: cpuSeconds * 1_000_000, workingSetBytes: 1_024, memoryLimitBytes: 0 },
+    id: name,
+    name,
+    image: "",
+    startedAtMs: 0,
+    processes: 1,
+    devices: [],
+    readBytes: 0,
+    writtenBytes: 0,
+    cpuUs: cpuSeconds * 1_000_000,
+    workingSetBytes: 1_024,
+    memoryLimitBytes: 0,
     task: { id: name, name: `${name}.1`, serviceId: name, serviceName: name },
   };
 }
@@ -42,7 +51,11 @@ export class MeasuredNode {
       return Promise.resolve({ ...nodeSample(clock.monotonicMs(), [web]), atMs: clock.now() });
     };
     this.stats = new NodeStats({
-      ...{ redis, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
+      redis,
+      clock,
+      node: { id, name: `host-${id}` },
+      sampler: { sample },
+      hasAdopted: () => true,
       endedRuns: { within: () => [] },
       logger: { ...silentLogger, warn: (text) => this.warnings.push(text) },
       file: {

@@ -58,7 +58,10 @@ export class BackupCluster extends EpochCluster {
 
   get deps(): ControlDeps {
     return {
-      ...{ store: this.store, clock: this.#clock, random: this.#random, repositories: this.#repositories },
+      store: this.store,
+      clock: this.#clock,
+      random: this.#random,
+      repositories: this.#repositories,
       repositoryActivity: this.#repositoryActivity,
       members: () => [],
       playOut: () => Promise.resolve([]),

@@ -35,7 +35,9 @@ export class CertificateCluster {
   constructor(clock: Clock, store: Store = memoryStore(clock)) {
     [this.#clock, this.store] = [clock, store];
     this.control = createControl({
-      ...{ store, clock, random: seededRandom(8) },
+      store,
+      clock,
+      random: seededRandom(8),
       members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,

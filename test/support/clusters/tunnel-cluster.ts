@@ -42,7 +42,10 @@ export class TunnelCluster {
     const streams = new StreamBroker({ clock, random });
     this.dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
     this.control = createControl({
-      ...{ store, clock, random, streams },
+      store,
+      clock,
+      random,
+      streams,
       members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,

@@ -82,7 +82,11 @@ export async function startMockRegistry(options: MockOptions = {}): Promise<Mock
   const url = `${options.tls === undefined ? "http" : "https"}://${host}`;
   const auth = new MockAuth(url, options.access);
   return {
-    ...{ host, url, content, auth, requests },
+    host,
+    url,
+    content,
+    auth,
+    requests,
     calls: (pattern = /^/) =>
       requests.map(({ method, path }) => `${method} ${path}`).filter((call) => pattern.test(call)),
     change: (pattern, change, times = 1) => {

@@ -20,7 +20,9 @@ function file(name: string, text: string): string {
 /** Deploys the stack with a new secret and config, and reads both in its task on the worker. */
 async function deploy(by: Command, node: string, word: string): Promise<void> {
   const web = {
-    ...{ image: DEMO, stop_signal: "SIGKILL", networks: ["open"] },
+    image: DEMO,
+    stop_signal: "SIGKILL",
+    networks: ["open"],
     secrets: [{ source: word, target: "word" }],
     configs: [{ source: word, target: "/word" }],
     deploy: { placement: { constraints: ["node.role==worker"] }, update_config: { monitor: "100ms" } },

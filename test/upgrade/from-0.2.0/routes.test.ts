@@ -14,7 +14,8 @@ const { current, earlier, lab } = mixed;
 const QUICK = ["--no-resolve-image", "--stop-signal=SIGKILL", "--update-monitor=0s"];
 const WEB = { image: DEMO, stop_signal: "SIGKILL", deploy: { update_config: { monitor: "100ms" } } };
 const ROUTED = {
-  ...{ ...WEB, volumes: ["data:/data"] },
+  ...WEB,
+  volumes: ["data:/data"],
   "x-tsswarm": {
     routes: "shop.test:80,tls=internal,http=allow",
     autoscale: { min: 2, max: 3, requests: 100 },

@@ -58,7 +58,10 @@ export function testJobRun(
   const link = { client: { pipe }, close: () => undefined };
   return {
     ...VolumeJobAssignment.create({ peerName: "source" }),
-    ...{ job, repository, signal, reported },
+    job,
+    repository,
+    signal,
+    reported,
     progress: (progress) => void reported.push(progress),
     connect: () => openPipe({ link, jobId: job.id, peerName: "source", clock }, signal),
     receivedBytes: () => receivedBytes,

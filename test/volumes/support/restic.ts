@@ -36,7 +36,10 @@ export function resticRig(t: TestContext, options: Partial<ResticOptions> = {}):
   const restic = new Restic({ ...defaults, ...options });
   const env = { PATH: process.env["PATH"], HOME: dir, RESTIC_REPOSITORY: url, RESTIC_PASSWORD: PASSPHRASE };
   return {
-    ...{ dir, restic, repositories: resticRepositories(restic), location: BackupRepository.create({ url }) },
+    dir,
+    restic,
+    repositories: resticRepositories(restic),
+    location: BackupRepository.create({ url }),
     plain: async (...args) => (await promisify(execFile)("restic", args, { env })).stdout,
     plainEnv: env,
   };

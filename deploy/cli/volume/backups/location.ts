@@ -53,7 +53,9 @@ export async function readRepository(
   if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
     throw invalid("--ssh-key-file and --host-key must not be empty");
   return BackupRepository.create({
-    ...{ url: urlOf(location, options), accessKeyId, region },
+    url: urlOf(location, options),
+    accessKeyId,
+    region,
     secretAccessKey: await read(secretAccessKeyFile, "secret access key"),
     caPem: await read(caFile, "CA file"),
     ssh: hasSsh ? ssh : undefined,

@@ -1,6 +1,7 @@
 // Maps an action to the equivalent CLI command, and formats that for a POSIX shell. A user's text only ever
 // follows "--flag=" or is an argument that cannot be read as a flag.
 
+import { shellWord } from "../../../../proto/base/shell.ts";
 import { never } from "../../../../proto/base/assert.ts";
 import { variablesIn } from "./parse.ts";
 import type { Action, ServiceChange, Variable } from "../../api/actions.ts";
@@ -62,14 +63,10 @@ export function argumentsOf({ target, words }: CliCommand): readonly string[] {
 }
 
 export function shellLine(command: CliCommand): string {
-  const variables = (command.variables ?? []).map(([name, value]) => `${name}=${quoted(value)}`);
+  const variables = (command.variables ?? []).map(([name, value]) => `${name}=${shellWord(value)}`);
   const words = argumentsOf(command).map((word) => {
     const flag = /^--[a-z-]+=/.exec(word)?.[0] ?? "";
-    return flag + quoted(word.slice(flag.length));
+    return flag + shellWord(word.slice(flag.length));
   });
   return [...variables, "tsswarm", ...words, ...(command.stdin === undefined ? [] : ["< stack.yml"])].join(" ");
-}
-
-function quoted(text: string): string {
-  return /^[\w@%+:,./-][\w@%+:,./=-]*$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -16,8 +16,20 @@ export interface VerbatimValues {
 
 /** The fields of HostConfig that are null unless the client sent a list, even an empty one. */
 export const HOST_LISTS: readonly string[] = [
-  ...["Binds", "VolumesFrom", "CapAdd", "CapDrop", "GroupAdd", "SecurityOpt", "Ulimits"],
-  ...["Dns", "DnsOptions", "DnsSearch", "ExtraHosts", "Devices", "DeviceCgroupRules", "DeviceRequests"],
+  "Binds",
+  "VolumesFrom",
+  "CapAdd",
+  "CapDrop",
+  "GroupAdd",
+  "SecurityOpt",
+  "Ulimits",
+  "Dns",
+  "DnsOptions",
+  "DnsSearch",
+  "ExtraHosts",
+  "Devices",
+  "DeviceCgroupRules",
+  "DeviceRequests",
   ...IGNORED_LISTS,
 ];
 

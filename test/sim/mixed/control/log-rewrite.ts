@@ -10,7 +10,10 @@ export function rewriteDeps(daemon: Daemon, identities: ReadonlyMap<string, Iden
   const { clock } = process;
   const identity = defined(identities.get(name), "a manager's identity");
   return {
-    ...{ ...daemon, clock, storage, store },
+    ...daemon,
+    clock,
+    storage,
+    store,
     requestSnapshot: () => log.requestSnapshot(),
     renewNodeKey: () => process.receive(identity.renew()),
   };

@@ -62,7 +62,10 @@ test("a proxy, which would resolve the name again, is not used for such a connec
 
 test("a registry that is named by an address in a listed range is not pinned, so it keeps its proxy", async () => {
   const endpoints = new Endpoints({
-    ...{ settings: { mirrors: [], insecure: ["192.0.2.0/24"] }, environment: {}, hub: "", isStrict: false },
+    settings: { mirrors: [], insecure: ["192.0.2.0/24"] },
+    environment: {},
+    hub: "",
+    isStrict: false,
     certificates: new Certificates("/nonexistent"),
     resolve: () => Promise.resolve(["192.0.2.1"]),
     onWarning: (text) => assert.fail(text),

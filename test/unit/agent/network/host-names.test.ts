@@ -138,7 +138,12 @@ test("a query that contains a comma does not change later answers", () => {
 test("service names win over containers on a client's local network, but not over the client's own links", () => {
   const index = indexOf([task(1), task(3, { serviceId: "", name: "tool" })]);
   const member = (names: readonly string[], links: readonly string[] = []) => ({
-    ...{ id: names[0], containerId: names[0], scope: "local", addresses: ["172.20.0.7/16"], names, links },
+    id: names[0],
+    containerId: names[0],
+    scope: "local",
+    addresses: ["172.20.0.7/16"],
+    names,
+    links,
     network: NetworkEntry.create({ id: "own", name: "front" }),
   });
   const members = new Members();

@@ -34,7 +34,12 @@ async function openNode(t: TestContext) {
   const noting = (call: string) => (): Promise<never[]> => Promise.resolve(calls.push(call)).then(() => []);
   const bridge = { worker, start: done, stop: done, attach: noting("bridge") } as unknown as DefaultBridge;
   const overlay: NetworkComponent = {
-    ...{ name: "overlay", start: done, detach: done, apply: done, stop: done, repair: noting("repair") },
+    name: "overlay",
+    start: done,
+    detach: done,
+    apply: done,
+    stop: done,
+    repair: noting("repair"),
     attach: () => noting("overlay")().then(done),
   };
   const isolation = new Isolation({ worker, nodeId: "n1", bridgeSubnets: { v4: "10.57.240.0/20", v6: undefined } });

@@ -16,15 +16,27 @@ import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { type StoredBackup, isRepositoryBusy } from "../../../../proto/model/volume/repository.ts";
 
 const S3 = BackupRepository.create({
-  ...{ url: "s3:https://s3.example.com/bucket", accessKeyId: "id" },
-  ...{ secretAccessKey: "the-secret-access-key", password: "the-key-of-the-nodes" },
+  url: "s3:https://s3.example.com/bucket",
+  accessKeyId: "id",
+  secretAccessKey: "the-secret-access-key",
+  password: "the-key-of-the-nodes",
 });
 const HOST = { cache: "/state/cache", scratch: "/state/runs/1", environment: {} };
 
 function backup(time: string, changes: Partial<StoredBackup> = {}): StoredBackup {
   return {
-    ...{ id: time, kind: "volume", createdAtMs: Date.parse(`${time}Z`), volume: "db", stack: "shop", node: "w1" },
-    ...{ clusterId: "c1", series: "s1", sizeBytes: 9, entries: 2, capacityBytes: 0, ...changes },
+    id: time,
+    kind: "volume",
+    createdAtMs: Date.parse(`${time}Z`),
+    volume: "db",
+    stack: "shop",
+    node: "w1",
+    clusterId: "c1",
+    series: "s1",
+    sizeBytes: 9,
+    entries: 2,
+    capacityBytes: 0,
+    ...changes,
   };
 }
 

@@ -59,7 +59,12 @@ async function onTakenPort(t: TestContext, { isImagePortSet }: { readonly isImag
   const nat = { dial: () => undefined, serve: () => () => undefined } as unknown as NatTraversal;
   const close = await openImageListener({
     nat,
-    ...{ ...surroundings, clock, identity, peers, volumeJobs: jobNode().jobs, listenAddr: "127.0.0.1:2377" },
+    ...surroundings,
+    clock,
+    identity,
+    peers,
+    volumeJobs: jobNode().jobs,
+    listenAddr: "127.0.0.1:2377",
     options: { ...parseDaemonOptions(["--image-port", String(port), "--state-dir", stateDir]), isImagePortSet },
   });
   t.after(async () => {

@@ -16,7 +16,10 @@ test("it queries nodes only for a CPU or memory target, survives their errors, a
   const clock = new ManualClock(cluster.nowMs + 60_000);
   const seen = { queries: 0, wakes: 0, isFailing: true };
   const autoscaler = new Autoscaler({
-    ...{ store: cluster.store, advisor: cluster.advisor, clock, wakePasses: () => (seen.wakes += 1) },
+    store: cluster.store,
+    advisor: cluster.advisor,
+    clock,
+    wakePasses: () => (seen.wakes += 1),
     routers: { routerIds: () => [], subscribe: () => () => undefined },
     streams: {
       async *connect() {

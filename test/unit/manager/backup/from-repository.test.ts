@@ -22,8 +22,18 @@ function fetch(
   ref = "",
 ): Promise<FetchedState> {
   const backups = listed.map((changes): StoredBackup => ({
-    ...{ id: "aa11", kind: "cluster", createdAtMs: MADE_AT_MS + 5_000, volume: "", stack: "", node: "m1" },
-    ...{ clusterId: "c1", series: "", sizeBytes: 1, entries: 1, capacityBytes: 0, ...changes },
+    id: "aa11",
+    kind: "cluster",
+    createdAtMs: MADE_AT_MS + 5_000,
+    volume: "",
+    stack: "",
+    node: "m1",
+    clusterId: "c1",
+    series: "",
+    sizeBytes: 1,
+    entries: 1,
+    capacityBytes: 0,
+    ...changes,
   }));
   return fetchClusterState(
     { list: () => Promise.resolve({ backups, isTruncated: false }), fetchState: () => Readable.from(chunks) },

@@ -55,7 +55,9 @@ test("the Cloudflare example changes only its own value, can be repeated, and fa
   const run = async (action: string, { name = NAME, token = "good" } = {}): Promise<readonly DnsRecord[]> => {
     await writeFile(`${dir}/token`, `\uFEFF${token}\r\n`);
     const env = {
-      ...{ ACME_DNS_ACTION: action, ACME_DNS_NAME: name, ACME_DNS_VALUE: "value" },
+      ACME_DNS_ACTION: action,
+      ACME_DNS_NAME: name,
+      ACME_DNS_VALUE: "value",
       CLOUDFLARE_API: `http://127.0.0.1:${(server.address() as AddressInfo).port}/client/v4`,
       CLOUDFLARE_TOKEN_FILE: `${dir}/token`,
     };

@@ -81,8 +81,13 @@ export class FakeCa {
       return order;
     };
     const show = (url: string): AcmeOrder => ({
-      ...{ url, status: find(url).status, authorizations: [url], finalize: url, certificate: url },
-      ...{ problem: undefined, retryAfterMs: 0 },
+      url,
+      status: find(url).status,
+      authorizations: [url],
+      finalize: url,
+      certificate: url,
+      problem: undefined,
+      retryAfterMs: 0,
     });
     return {
       register: (email) => `account ${this.accounts.set(account, email).size}`,

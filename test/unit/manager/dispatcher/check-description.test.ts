@@ -18,7 +18,10 @@ type Said = object;
 
 test("validates each field of a node description and names the invalid one", () => {
   const good: Said = {
-    ...{ hostname: "w1", engineVersion: "0.2.0", kernelVersion: "6.1.0-amd64", engineLabels: { disk: "ssd" } },
+    hostname: "w1",
+    engineVersion: "0.2.0",
+    kernelVersion: "6.1.0-amd64",
+    engineLabels: { disk: "ssd" },
     platform: { os: "linux", architecture: "amd64" },
     resources: {
       nanoCpus: 4e9,

@@ -90,7 +90,11 @@ class World {
     const random = seededRandom(11);
     const { clock, store } = this;
     return new Dispatcher({
-      ...{ store, clock, random, logger: silentLogger, streams: new StreamBroker({ clock, random }) },
+      store,
+      clock,
+      random,
+      logger: silentLogger,
+      streams: new StreamBroker({ clock, random }),
       hosts: {
         ownNodeId: "leader",
         probe: async (addr, { timeoutMs, signal }) => {

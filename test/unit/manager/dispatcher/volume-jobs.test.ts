@@ -32,7 +32,11 @@ import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const { FAILED, PENDING, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
 const COPY: NewJob = {
-  ...{ id: "copy", volume: "data", nodeId: "n1", peerNodeId: "n2", ownerId: "move" },
+  id: "copy",
+  volume: "data",
+  nodeId: "n1",
+  peerNodeId: "n2",
+  ownerId: "move",
   work: { $case: "copy", value: CopyWork.create({ stagedId: "staged" }) },
 };
 
@@ -98,7 +102,9 @@ async function world(t: TestContext): Promise<World> {
     };
   };
   return {
-    ...{ clock, store, connect },
+    clock,
+    store,
+    connect,
     update: (change) => store.update(change).then(turn),
     status: () => defined(store.view().volumeJobs.get("copy"), "the job").status,
   };

@@ -52,7 +52,11 @@ class Leader {
   readonly sent: string[] = [];
   failing: readonly string[] = [];
   readonly #copier = new ImageCopier({
-    ...{ store: this.store, sources: this.sources, clock: this.clock, random: systemRandom, logger: silentLogger },
+    store: this.store,
+    sources: this.sources,
+    clock: this.clock,
+    random: systemRandom,
+    logger: silentLogger,
     streams: { connect: (target, request) => this.#receive(target, request) },
   });
 

@@ -26,13 +26,17 @@ const OLD = releaseInfoOrFirst(undefined);
 
 /** A stand-in for a field added at this level. The first release does know it, but no code here depends on that. */
 const HOSTNAME: Feature = {
-  ...{ level: 2, what: "service create --hostname", otherwise: "refuse" },
+  level: 2,
+  what: "service create --hostname",
+  otherwise: "refuse",
   fields: ["TaskSpec.container.hostname"],
 };
 const REASON: Feature = { level: 2, what: "a node's reason", otherwise: "leave out", fields: ["Node.status.message"] };
 /** A feature that every service in these tests uses. */
 const IMAGE: Feature = {
-  ...{ level: 2, what: "an image", otherwise: "leave out at first" },
+  level: 2,
+  what: "an image",
+  otherwise: "leave out at first",
   fields: ["TaskSpec.container.image"],
 };
 

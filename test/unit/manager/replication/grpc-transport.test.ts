@@ -362,7 +362,7 @@ test("a manager too old for the stored data is rejected with the reason, and nev
       RaftFrame.encode({
         part: {
           $case: "hello",
-          value: { ...{ raftId: 1, clusterId: ca.clusterId, addr: a.member.addr, to: 2 }, program: undefined },
+          value: { raftId: 1, clusterId: ca.clusterId, addr: a.member.addr, to: 2, program: undefined },
         },
       }).finish(),
     );

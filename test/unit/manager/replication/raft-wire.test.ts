@@ -38,7 +38,10 @@ const plain: fc.Arbitrary<Message> = fc
 const ids = fc.array(raftId, { maxLength: 4 });
 const membership: fc.Arbitrary<Membership> = fc.record({
   conf: fc.record({
-    ...{ voters: ids, learners: ids, votersOutgoing: ids, learnersNext: ids },
+    voters: ids,
+    learners: ids,
+    votersOutgoing: ids,
+    learnersNext: ids,
     autoLeave: fc.boolean(),
   }),
   members: fc.array(fc.record({ raftId, nodeId: fc.string({ maxLength: 30 }), addr: fc.string({ maxLength: 30 }) }), {

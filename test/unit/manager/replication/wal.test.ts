@@ -78,7 +78,12 @@ test("a bit flip or truncation never yields a different valid record", () => {
 });
 
 const options = (disk: SimDisk): RaftStorageOptions => ({
-  ...{ disk, dir: "/m", logger: silentLogger, random: seededRandom(5), segmentBytes: 1_024, keptEntries: 5 },
+  disk,
+  dir: "/m",
+  logger: silentLogger,
+  random: seededRandom(5),
+  segmentBytes: 1_024,
+  keptEntries: 5,
 });
 
 /** A log of several files. */
@@ -152,14 +157,12 @@ test("rejects damage before the last record, and does not skip a record of a lat
   assert.ok(last.kind === "record");
   const { sequence, crc } = last.record;
   const next = encodeRecord({
-    ...{
-      type: 9,
-      keyId: 0,
-      sequence: sequence + 1,
-      syncedSequence: sequence,
-      previousCrc: crc,
-      payload: Buffer.from("?"),
-    },
+    type: 9,
+    keyId: 0,
+    sequence: sequence + 1,
+    syncedSequence: sequence,
+    previousCrc: crc,
+    payload: Buffer.from("?"),
   });
   const longer = Buffer.from(whole);
   longer.set(next.bytes, end);

@@ -70,7 +70,9 @@ test("a router keeps a password that a restored backup lacks, until the hold end
   const done = (): Promise<void> => Promise.resolve();
   const link = new RouterLink(() => ({
     update: ({ routes }) => secrets.push(...routes.values().map(({ config }) => config?.options?.basicAuthSecret)),
-    ...{ checkHealth: done, drain: done, stop: done },
+    checkHealth: done,
+    drain: done,
+    stop: done,
   }));
   const lost = await RoutingCluster.open([parseRoute("a.test:80,basic-auth=users")]);
   link.take((await lost.follow("n1")).table);

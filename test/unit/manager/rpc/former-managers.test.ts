@@ -37,8 +37,13 @@ test("ignores a non-member while there is a leader", async () => {
   // With an id that the group has never known.
   const stranger = { ...memberOf(9), raftId: 999 };
   const transport = group.network.join(stranger, {
-    ...{ receive: () => undefined, unreachable: () => undefined, removed: () => undefined, isRemoved: () => false },
-    ...{ rejection: () => undefined, introduced: () => undefined, receiveSnapshot: () => Promise.resolve() },
+    receive: () => undefined,
+    unreachable: () => undefined,
+    removed: () => undefined,
+    isRemoved: () => false,
+    rejection: () => undefined,
+    introduced: () => undefined,
+    receiveSnapshot: () => Promise.resolve(),
   });
   const { raftId } = follower.self;
   transport.setPeers([follower.self]);

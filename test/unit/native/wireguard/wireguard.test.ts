@@ -100,8 +100,13 @@ test("wireguard-go's replies are parsed, and errors never quote them", () => {
   assert.deepEqual([state.publicKey, state.port], [base64(PUBLIC), 2]);
   assert.deepEqual(state.peers, [
     {
-      ...{ publicKey: base64(PUBLIC), endpoint: { address: "2001:db8::1", port: 1 }, allowedIps: ["10.0.0.2/32"] },
-      ...{ keepaliveSeconds: 0, lastHandshakeAtMs: 2_000, receivedBytes: 0, sentBytes: 0 },
+      publicKey: base64(PUBLIC),
+      endpoint: { address: "2001:db8::1", port: 1 },
+      allowedIps: ["10.0.0.2/32"],
+      keepaliveSeconds: 0,
+      lastHandshakeAtMs: 2_000,
+      receivedBytes: 0,
+      sentBytes: 0,
     },
   ]);
   assert.deepEqual(stateOf(`${peer}errno=0\n\n`), { ...state, publicKey: "", port: 0 });

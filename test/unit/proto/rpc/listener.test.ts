@@ -24,9 +24,16 @@ import { spinUntil } from "../../../support/time/spin-until.ts";
 const HEADERS = { "content-type": "application/grpc", te: "trailers" } as const;
 const worker = ["worker"] as const;
 const ACCESS = {
-  ...{ session: worker, heartbeat: worker, updateTaskStatus: worker },
-  ...{ assignments: worker, stream: worker, taskFiles: worker, leave: worker },
-  ...{ reportVolumes: worker, neededVolumes: worker, reportVolumeJobs: worker },
+  session: worker,
+  heartbeat: worker,
+  updateTaskStatus: worker,
+  assignments: worker,
+  stream: worker,
+  taskFiles: worker,
+  leave: worker,
+  reportVolumes: worker,
+  neededVolumes: worker,
+  reportVolumeJobs: worker,
 };
 
 async function serving(

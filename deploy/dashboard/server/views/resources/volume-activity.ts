@@ -80,7 +80,10 @@ function replicaRows(health: ReplicaHealth<VolumeCopy>, jobs: readonly VolumeJob
     const job = jobs.find(({ nodeId, work }) => work?.$case === "replicate" && nodeId === copy.nodeId);
     const complete: Status = isOutdated ? { tone: "error", label: "Outdated" } : { tone: "ok", label: "Current" };
     return {
-      ...{ ...common, id: `${home.id} ${copy.id}`, node: copy.hostname, detail: job?.status?.error ?? "" },
+      ...common,
+      id: `${home.id} ${copy.id}`,
+      node: copy.hostname,
+      detail: job?.status?.error ?? "",
       status: ageMs === undefined ? { tone: "busy", label: "First transfer" } : complete,
       atMs: copy.disk?.replicatedAtMs ?? 0,
     };

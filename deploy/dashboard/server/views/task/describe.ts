@@ -1,5 +1,6 @@
 // Describes health checks and capsules in plain words. Pure.
 
+import { shellWord } from "../../../../../proto/base/shell.ts";
 import { signalName } from "../../../../../proto/base/signals.ts";
 import { printDuration } from "../../../../../proto/base/units.ts";
 import { isReason } from "../../../../../proto/base/reason.ts";
@@ -14,9 +15,7 @@ const CAPSULE_LINES_MAX = 200;
 
 /** Quotes arguments as a shell needs them. */
 export function commandText(args: readonly string[]): string {
-  return plainText(
-    args.map((arg) => (/^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`)).join(" "),
-  );
+  return plainText(args.map(shellWord).join(" "));
 }
 
 export function healthSettings(config: HealthConfig | undefined): HealthSettings | null {

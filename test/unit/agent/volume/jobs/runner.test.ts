@@ -64,7 +64,10 @@ function world(t: TestContext): World {
     assert.equal(clock.pending, 0);
   });
   return {
-    ...{ ...node, clock, started, leave },
+    ...node,
+    clock,
+    started,
+    leave,
     run: (id) =>
       defined(
         started.find((each) => each.job.id === id),

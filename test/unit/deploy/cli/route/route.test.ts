@@ -43,7 +43,11 @@ function response({ certificate, failures = [], pending = [], routers = [{}, {}]
       },
     ],
     routers: routers.map((router, at) => ({
-      ...{ nodeId: `n${at}`, hostname: `host${at}`, error: "", down: false, draining: false },
+      nodeId: `n${at}`,
+      hostname: `host${at}`,
+      error: "",
+      down: false,
+      draining: false,
       ...router,
     })),
     config: RouterConfig.create({ httpPort: 80, httpsPort: 8443 }),
@@ -66,7 +70,9 @@ async function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]):
   const [output, control] = [new PassThrough(), scripted(...scenes)];
   let nowMs = 0;
   const context = {
-    ...{ stdout: output, stderr: output, signal: new AbortController().signal },
+    stdout: output,
+    stderr: output,
+    signal: new AbortController().signal,
     control: () => Promise.resolve(control),
     clock: { monotonicMs: () => nowMs, sleep: () => Promise.resolve((nowMs += stepMs)) },
   } as unknown as Context;

@@ -79,7 +79,11 @@ export async function markedCluster(): Promise<MarkedCluster> {
   const { clock, random, store } = cluster;
   const redis = new FailingRedis();
   const deps: ControlDeps = {
-    ...{ clock, random, redis, store: authoredStore(store, "n1"), userAuthority: new UserAuthority({ clock, random }) },
+    clock,
+    random,
+    redis,
+    store: authoredStore(store, "n1"),
+    userAuthority: new UserAuthority({ clock, random }),
     members: () => [],
     playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
@@ -154,7 +158,10 @@ function markRoute({ store }: FastCluster): Promise<void> {
     for (const kind of [Issuer_Kind.ACME, Issuer_Kind.BINDING])
       tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: `i${kind}`, kind, key: "LEAK_account_key" })));
     const certificate = Certificate.create({
-      ...{ id: "c", host: "site.test", source: RouteConfig_Tls.ACME, keyPem: "LEAK_certificate_key" },
+      id: "c",
+      host: "site.test",
+      source: RouteConfig_Tls.ACME,
+      keyPem: "LEAK_certificate_key",
       order: { keyPem: "LEAK_order_key" },
       failure: {
         message: "the CA refused the order: LEAK_refusal",

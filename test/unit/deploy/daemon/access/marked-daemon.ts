@@ -39,7 +39,10 @@ function markedComponents({ cluster: { clock } }: MarkedCluster): object {
     { id: "c2", name: "LEAK_standalone", owner: "person" },
   ].map((view) => ({ id: view.id, view: () => ({ ...view, state: { status: "running" } }) }));
   const networks = ["bridge", "LEAK_local_network"].map((name, at) => ({
-    ...{ id: `local${at}`, createdAtMs: 0, ipam: [], auxiliary: {} },
+    id: `local${at}`,
+    createdAtMs: 0,
+    ipam: [],
+    auxiliary: {},
     spec: NetworkSpec.create({ name, driver: "bridge" }),
   }));
   return {
@@ -79,7 +82,11 @@ export function markedDaemon(marked: MarkedCluster): MarkedDaemon {
   const shared = { components: markedComponents(marked), manager: () => manager };
   const gate = new Gate({ ...shared, control, local, audit: { denial: catchUp } } as unknown as GateDeps);
   const backend = {
-    ...{ ...shared, gate, clock, control: gate.control, local: gate.local },
+    ...shared,
+    gate,
+    clock,
+    control: gate.control,
+    local: gate.local,
     role: () => "manager",
     options: parseDaemonOptions([]),
   } as unknown as Backend;

@@ -72,7 +72,8 @@ test("router settings are kept if absent, and removed once every flag is undone"
   const constraints = ["node.ip==10.0.0.0/8"];
   assert.deepEqual(stored(), {
     ...RouterConfig.create({ httpPort: 81, proxyProtocol: true }),
-    ...{ constraints, trustedProxies: ["10.0.0.0/8"] },
+    constraints,
+    trustedProxies: ["10.0.0.0/8"],
   });
   await cluster.rejects("swarm update --router-trusted-proxy-rm 10.0.0.1", /no trusted proxy 10\.0\.0\.1/);
   await cluster.accepts("swarm update --router-trusted-proxy-rm 10.0.0.0/8 --router-proxy-protocol=false");

@@ -46,7 +46,9 @@ export async function openImages(t: TestContext, untrusted = testClient().client
   const tags: InventoryTag[] = [];
   const sent: string[] = [];
   const options: Partial<RestrictedImagesOptions> = {
-    ...{ untrusted, clock: systemClock, registries: testClient().client },
+    untrusted,
+    clock: systemClock,
+    registries: testClient().client,
     hostCredentials: (registry) => Promise.resolve(hostLogins.filter((login) => login.registry === registry)),
   };
   let nowMs = 0;
@@ -56,7 +58,8 @@ export async function openImages(t: TestContext, untrusted = testClient().client
     sleep: (ms) => Promise.resolve(void (nowMs += ms)),
   };
   const deps: AdmissionDeps = {
-    ...{ store: bench.fake.store, clock },
+    store: bench.fake.store,
+    clock,
     managerTags: () => tags.map((tag) => ({ hostname: "m1", tag })),
     verifyImage: (rights, ...rest) => new RestrictedImages(options as RestrictedImagesOptions, rights).verify(...rest),
   };
@@ -65,7 +68,11 @@ export async function openImages(t: TestContext, untrusted = testClient().client
     yield await Promise.resolve({ frame: { $case: "exit", value: { code: 0 } } } as const);
   };
   return {
-    ...{ bench, open, closed, hostLogins, sent },
+    bench,
+    open,
+    closed,
+    hostLogins,
+    sent,
     tag: (tag, digest, stacks) => void tags.push({ ...InventoryTag.create({ tag, digest, isLocal: true }), stacks }),
     ci: () => admitImages(bench.ci, { ...deps, streams: { connect } }, bench.user),
   };

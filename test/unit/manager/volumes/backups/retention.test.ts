@@ -16,8 +16,18 @@ const RARE = schedule("0 */4 * * *", { last: 2 });
 
 function backup(time: string, changes: Partial<StoredBackup> = {}): StoredBackup {
   return {
-    ...{ id: time, kind: "volume", createdAtMs: Date.parse(`${time}Z`), volume: "db", stack: "shop", node: "w1" },
-    ...{ clusterId: "c1", series: "own.o1.s1", sizeBytes: 9, entries: 2, capacityBytes: 0, ...changes },
+    id: time,
+    kind: "volume",
+    createdAtMs: Date.parse(`${time}Z`),
+    volume: "db",
+    stack: "shop",
+    node: "w1",
+    clusterId: "c1",
+    series: "own.o1.s1",
+    sizeBytes: 9,
+    entries: 2,
+    capacityBytes: 0,
+    ...changes,
   };
 }
 

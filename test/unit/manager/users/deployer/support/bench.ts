@@ -81,7 +81,10 @@ export class Bench extends StackCluster {
   /** The API for one call. */
   get ci(): ClusterControl {
     const deps: ControlDeps = {
-      ...{ store: this.fake.store, clock: systemClock, random: this.#random, members: () => [] },
+      store: this.fake.store,
+      clock: systemClock,
+      random: this.#random,
+      members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: () => assert.fail("no stream is wanted here") },
