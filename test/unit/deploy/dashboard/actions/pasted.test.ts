@@ -6,9 +6,10 @@ import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import { RecordingDaemon } from "./recording-daemon.ts";
 import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
-import type { StackSpec } from "../../../../../proto/gen/stacks.ts";
+import type { DeployStackRequest, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { loadStack } from "../../../../../deploy/client/operations/stack/load.ts";
 import { receiveStack } from "../../../../../proto/rpc/stack-messages.ts";
+import type { ResolveImageRequest } from "../../../../../proto/gen/local.ts";
 
 const WEB = "services:\n  web:\n    image: web\n";
 
@@ -20,7 +21,7 @@ async function read(file: string, variables = ""): Promise<StackSpec> {
   const env = { OWN: "1", DOCKER_CONFIG: `${import.meta.dirname}/none` };
   const last = (await daemon.serve({ ...DEPLOY, file, variables }, { env })).at(-1);
   if (last?.type === "result" && "error" in last.result) throw Object.assign(new Error(), last.result.error);
-  const requests = daemon.calls.flatMap(([method, request]) => (method === "deployStack" ? request : []));
+  const requests = daemon.requestsOf("deployStack") as DeployStackRequest[];
   return (await receiveStack(ReadableStream.from(requests))).stack;
 }
 
@@ -89,7 +90,7 @@ test("registry credentials come only from the user's own environment, and never 
   const userOf = async (action: Action, env?: Record<string, string>): Promise<string | undefined> => {
     const daemon = new RecordingDaemon();
     await daemon.serve(action, { env });
-    const [, lookup] = daemon.calls.find(([method]) => method === "resolveImage") ?? assert.fail("no lookup");
+    const [lookup = assert.fail("no lookup")] = daemon.requestsOf("resolveImage") as ResolveImageRequest[];
     return lookup.login?.username;
   };
   t.mock.property(process, "env", { ...process.env, DOCKER_CONFIG: dir });

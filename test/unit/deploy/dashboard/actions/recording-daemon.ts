@@ -31,7 +31,7 @@ const RESPONSES: Readonly<Record<string, object>> = {
 };
 
 export class RecordingDaemon {
-  readonly calls: [method: string, request: any][] = [];
+  readonly calls: [method: string, request: unknown][] = [];
   readonly control = this.#client(ControlService) as Client<ControlService>;
   readonly local = this.#client(LocalService) as Client<LocalService>;
 
@@ -48,10 +48,14 @@ export class RecordingDaemon {
     return Array.fromAsync(serveAction(caller, { action: JSON.stringify(action), token }));
   }
 
+  requestsOf(method: string): unknown[] {
+    return this.calls.filter(([name]) => name === method).map(([, request]) => request);
+  }
+
   #client(methods: Readonly<Record<string, Method>>): unknown {
     const entries = Object.entries(methods).map(([name, method]) => {
       const unary = async (input: never): Promise<object> => {
-        for await (const request of method.requestStream ? input : [input])
+        for await (const request of method.requestStream ? (input as AsyncIterable<never>) : [input])
           this.calls.push([name, method.requestDeserialize(method.requestSerialize(request))]);
         if (name.startsWith("watch")) throw new SwarmError("PermissionDenied", "no watch");
         return { ...(method.responseDeserialize(Buffer.alloc(0)) as object), ...RESPONSES[name] };
