@@ -1,7 +1,7 @@
 // One manager: connects the replicated log, the store and the services. The leader handles calls, and other managers
 // forward them to it. The daemon owns the sockets, registers the manager on its servers and runs it.
 
-import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
@@ -362,6 +362,6 @@ export class Manager implements GroupManager {
 
   #noticeRemoval(): void {
     if (this.#log.isRemoved && !this.removed.aborted)
-      this.#removed.abort(new SwarmError("FailedPrecondition", "this manager was removed from the Raft group"));
+      this.#removed.abort(preconditionError("this manager was removed from the Raft group"));
   }
 }

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { type SwarmError, errorText, preconditionError } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
 import { findInstalled } from "../proto/base/installed.ts";
 
@@ -39,7 +39,7 @@ export function isHaproxyTooOld(version: string): boolean {
 /** Locates HAProxy. Throws FailedPrecondition if it is missing or unsuitable. */
 export async function findHaproxy(path: string | undefined, signal: AbortSignal): Promise<HaproxyProgram> {
   const [found, bundled] = locateHaproxy(path);
-  if (found === undefined) throw new SwarmError("FailedPrecondition", `HAProxy is not installed; ${FIX}`);
+  if (found === undefined) throw preconditionError(`HAProxy is not installed; ${FIX}`);
   if (!existsSync(found)) throw unusable(found, "it does not exist");
   const { stdout } = await promisify(execFile)(found, ["-vv"], { signal, timeout: CHECK_MS_MAX }).catch(
     (error: unknown) => {
@@ -68,5 +68,5 @@ export function checkBuild({ description, path }: Readonly<Record<"path" | "desc
 }
 
 function unusable(path: string, reason: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `cannot use ${path} as HAProxy: ${reason}; ${FIX}`);
+  return preconditionError(`cannot use ${path} as HAProxy: ${reason}; ${FIX}`);
 }

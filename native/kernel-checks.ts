@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { type SwarmError, errorText, preconditionError } from "../proto/base/errors.ts";
 import { openCgroups } from "./cgroup/cgroup.ts";
 import { ownedFirewallMessage } from "./network/owned-firewall.ts";
 import { errnoName, lastErrno, libc } from "./ffi.ts";
@@ -79,7 +79,7 @@ function runCheck(name: string, probe: () => string): KernelCheck {
 }
 
 function missing(detail: string): SwarmError {
-  return new SwarmError("FailedPrecondition", detail);
+  return preconditionError(detail);
 }
 
 const NAMESPACES: readonly string[] = ["cgroup", "ipc", "mnt", "net", "pid", "uts"];

@@ -2,7 +2,7 @@
 // Sending never blocks, so it is safe on the main thread.
 
 import { check, errnoName, errnoError, lastErrno, libc } from "./ffi.ts";
-import { SwarmError } from "../proto/base/errors.ts";
+import { invalid } from "../proto/base/errors.ts";
 
 const AF_UNIX = 1;
 const DATAGRAM = 2;
@@ -44,10 +44,7 @@ export function socketAddress(name: string): Buffer {
   const isAbstract = name.startsWith("@");
   const path = Buffer.from(isAbstract ? `\0${name.slice(1)}` : `${name}\0`);
   if (!/^[@/]./.test(name) || path.length > PATH_MAX)
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid unix socket "${name}": must be an absolute path or @NAME of at most ${PATH_MAX - 1} bytes`,
-    );
+    throw invalid(`invalid unix socket "${name}": must be an absolute path or @NAME of at most ${PATH_MAX - 1} bytes`);
   const family = Buffer.alloc(2);
   family.writeUInt16LE(AF_UNIX);
   return Buffer.concat([family, path]);

@@ -5,7 +5,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Clock } from "../proto/base/clock.ts";
-import { SwarmError } from "../proto/base/errors.ts";
+import { preconditionError } from "../proto/base/errors.ts";
 import { readAll, reapIfExited, startProgram } from "./launch.ts";
 import { defaultVolumePath } from "./binaries.ts";
 import { removeTree } from "./tar/remove-tree.ts";
@@ -96,9 +96,6 @@ export class VolumeTool {
     signal.throwIfAborted();
     const message = reply.trim();
     if (message !== "ok")
-      throw new SwarmError(
-        "FailedPrecondition",
-        message === "" ? `tsswarm-volume ${args[0]} exited unexpectedly` : message,
-      );
+      throw preconditionError(message === "" ? `tsswarm-volume ${args[0]} exited unexpectedly` : message);
   }
 }

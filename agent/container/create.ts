@@ -2,7 +2,7 @@
 // network interfaces. It reports progress so that unit.ts can clean up if a later step fails.
 
 import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
 import type { Reservation } from "../network/request.ts";
@@ -122,6 +122,6 @@ function stopSignal(spec: ContainerSpec, image: ContainerImage): number {
   const text = spec.stopSignal || (image.config.config?.StopSignal ?? "");
   if (text === "") return SIGTERM;
   const number = signalNumber(text);
-  if (number === undefined) throw new SwarmError("InvalidArgument", `invalid stop signal "${text}"`);
+  if (number === undefined) throw invalid(`invalid stop signal "${text}"`);
   return number;
 }

@@ -4,7 +4,7 @@
 import { chmod, mkdir, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
-import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
+import { errorText, hasErrno, invalid, preconditionError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
 import type { Strict } from "../../proto/model/strict.ts";
 import { cdiDevices, withCdiEdits } from "./cdi/apply.ts";
@@ -158,11 +158,9 @@ export async function checkBindSource({ type, source, bindCreateSrc }: Mount): P
   try {
     await stat(source);
   } catch (error) {
-    if (!hasErrno(error, "ENOENT"))
-      throw new SwarmError("FailedPrecondition", `cannot read bind source ${source}: ${errorText(error)}`);
+    if (!hasErrno(error, "ENOENT")) throw preconditionError(`cannot read bind source ${source}: ${errorText(error)}`);
     if (!bindCreateSrc)
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `invalid mount config for type "bind": bind source path does not exist: ${source}; create it on every node, or set bind-create-src`,
       );
     await mkdir(source, { recursive: true });

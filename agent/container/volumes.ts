@@ -2,7 +2,7 @@
 // VOLUME that no mount covers. agent/volume tracks their use.
 
 import { posix } from "node:path";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
@@ -63,7 +63,7 @@ export function namedMounts(id: string, requested: readonly Mount[], image: Imag
  */
 export function imageVolumes(requested: readonly Mount[], paths: readonly string[]): readonly Mount[] {
   if (paths.length > IMAGE_VOLUMES_MAX)
-    throw new SwarmError("InvalidArgument", `the image has ${paths.length} volumes; the limit is ${IMAGE_VOLUMES_MAX}`);
+    throw invalid(`the image has ${paths.length} volumes; the limit is ${IMAGE_VOLUMES_MAX}`);
   return uncoveredPaths(requested, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
 }
 

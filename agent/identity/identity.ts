@@ -3,7 +3,7 @@
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -141,7 +141,7 @@ export class NodeIdentity {
     return this.#renewals.run("", async () => {
       const digests = rootDigests(rootsPem);
       if (!digests.includes(this.info.issuerDigest))
-        throw new SwarmError("FailedPrecondition", "the leader does not list the root CA of this node's certificate");
+        throw preconditionError("the leader does not list the root CA of this node's certificate");
       if (digests.join() !== rootDigests(this.tls.caPem).join()) {
         await writeRoots(this.#options.dir, rootsPem);
         this.#options.logger.info("the trusted root CAs changed", { roots: digests.join(" ") });

@@ -1,7 +1,7 @@
 // Requests node certificates from managers, with a join token or with the node's current certificate. The token is sent
 // only to a manager whose root CA matches the digest in the token.
 
-import { SwarmError, errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import { type IssueNodeCertificateResponse, NodeCaService } from "../../proto/gen/ca.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../proto/model/join-token.ts";
@@ -86,7 +86,7 @@ function tokenIssuer(
 ): Issuer {
   const { caDigest } = parseJoinToken(token);
   if (remotes.length === 0 || remotes.length > REMOTES_MAX)
-    throw new SwarmError("InvalidArgument", `specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
+    throw invalid(`specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
   return (csrPem, signal) =>
     firstResponse(remotes, signal, async (address) => {
       const caPem = await fetchRoots(dial, { address, caDigest, signal });

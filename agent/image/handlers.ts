@@ -1,7 +1,7 @@
 // The handlers for the Local service's image calls, backed by this node's store and the registries. The Local server
 // merges them with its own.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService } from "../../proto/gen/local.ts";
 import { type Labels, compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
@@ -69,7 +69,7 @@ export function createImageHandlers(
     pushImage: (request, { signal }) => transfers.push(request, signal),
     saveImages: async function* ({ refs }, { signal }) {
       if (refs.length === 0 || refs.length > REFS_MAX)
-        throw new SwarmError("InvalidArgument", `between 1 and ${REFS_MAX} images can be saved at once`);
+        throw invalid(`between 1 and ${REFS_MAX} images can be saved at once`);
       for await (const bytes of images.save(refs, signal))
         for (let at = 0; at < bytes.length; at += CHUNK_BYTES_MAX)
           yield { chunk: bytes.subarray(at, at + CHUNK_BYTES_MAX) };
@@ -86,11 +86,11 @@ export function createImageHandlers(
     },
     searchImages: async ({ limit, login, term }, { signal }) => {
       if (term === "" || term.length > TERM_LENGTH_MAX)
-        throw new SwarmError("InvalidArgument", `a search term must have 1 to ${TERM_LENGTH_MAX} characters`);
+        throw invalid(`a search term must have 1 to ${TERM_LENGTH_MAX} characters`);
       return { repositories: await registries.search({ term, limit }, login, signal) };
     },
     checkLogin: ({ login }, { signal }) => {
-      if (login === undefined) throw new SwarmError("InvalidArgument", "no credentials to check");
+      if (login === undefined) throw invalid("no credentials to check");
       return registries.logIn(login, signal);
     },
   };
@@ -103,7 +103,7 @@ async function openUpload(
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
   if (first.done === true || first.value.part?.$case !== "header") {
-    throw new SwarmError("InvalidArgument", "an upload must begin with a header");
+    throw invalid("an upload must begin with a header");
   }
   return { header: first.value.part.value, chunks: chunksOf(iterator) };
 }
@@ -114,10 +114,9 @@ async function* chunksOf(iterator: AsyncIterator<ImageUpload>): AsyncGenerator<U
       const next = await iterator.next();
       if (next.done === true) return;
       const { part } = next.value;
-      if (part?.$case !== "chunk")
-        throw new SwarmError("InvalidArgument", "an upload must have only chunks after its header");
+      if (part?.$case !== "chunk") throw invalid("an upload must have only chunks after its header");
       if (part.value.length > CHUNK_BYTES_MAX) {
-        throw new SwarmError("InvalidArgument", `an upload chunk is larger than ${CHUNK_BYTES_MAX} bytes`);
+        throw invalid(`an upload chunk is larger than ${CHUNK_BYTES_MAX} bytes`);
       }
       yield part.value;
     }

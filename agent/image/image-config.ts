@@ -2,7 +2,7 @@
 // Does no I/O.
 
 import { createHash } from "node:crypto";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../proto/base/value-limit.ts";
 
 /** An image's runtime defaults. Builders write null for absent fields. */
@@ -158,5 +158,5 @@ export function text(value: unknown, what: string): string {
 
 /** Returns the error for an image with invalid content. */
 export function invalidImage(what: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid image: ${what}`);
+  return invalid(`invalid image: ${what}`);
 }

@@ -1,7 +1,7 @@
 // Matches and ranks an image's platforms for a host, using OCI platform names and containerd's order of preference.
 // Pure.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 import { parseJson, record } from "./image-config.ts";
@@ -33,8 +33,7 @@ export function parsePlatform(text: string): TargetPlatform {
     os === undefined ||
     !architecture
   ) {
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid platform ${JSON.stringify(text.slice(0, 80))}: expected a form such as linux/amd64 or linux/arm/v7`,
     );
   }
@@ -45,8 +44,7 @@ export function parsePlatform(text: string): TargetPlatform {
 function completed(word: string): readonly string[] {
   if (OS.test(word)) return [word, HOST_ARCHITECTURE];
   if (ARCHITECTURE.test(normalizeArchitecture(word))) return ["linux", word];
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `${JSON.stringify(word.slice(0, 80))}: unknown operating system or architecture: expected a form such as linux/amd64`,
   );
 }

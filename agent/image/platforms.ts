@@ -1,6 +1,6 @@
 // Reads an image's platforms, from its index or else its config, and the volumes that it declares. Nothing is stored.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
@@ -71,15 +71,14 @@ async function wholeBlob(blob: Descriptor, origin: Pick<Origin, "blob">, signal:
   for await (const piece of origin.blob(blob, { from: 0 }, signal)) {
     pieces.push(piece);
     length += piece.length;
-    if (length > DOCUMENT_BYTES_MAX)
-      throw new SwarmError("InvalidArgument", `the image config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+    if (length > DOCUMENT_BYTES_MAX) throw invalid(`the image config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
   }
   return Buffer.concat(pieces);
 }
 
 function checked(bytes: Uint8Array, digest: string): Document {
   if (digest.startsWith("sha256:") && sha256(bytes) !== digest)
-    throw new SwarmError("InvalidArgument", `the content of ${digest} does not match its digest`);
+    throw invalid(`the content of ${digest} does not match its digest`);
   return record(parseJson(bytes, digest), digest);
 }
 

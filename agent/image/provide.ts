@@ -4,7 +4,7 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, rewrap } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
@@ -110,8 +110,7 @@ export class ImageProvider {
   /** Where an emulator is registered, a build for another platform under a service's name would run unnoticed. */
   #resolve({ image }: RequestedImage, { crossBuiltFor, id }: FoundImage): Promise<ResolvedImage> {
     if (crossBuiltFor === undefined || ID.test(image)) return this.#options.images.resolve(id);
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `image ${image} was built for ${crossBuiltFor}, not for this node: build it for this node's platform too, or specify its ID to run it with an emulator`,
     );
   }

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisSetting, RedisStatus } from "../../proto/gen/redis.ts";
 import type {
@@ -145,7 +145,7 @@ export class RedisSink implements RecordSink {
       if (isWriteOnly(setting)) await checkWriteOnly(sender.connection, signal);
     } catch (error) {
       signal.throwIfAborted();
-      throw isSwarmError(error) ? new SwarmError("FailedPrecondition", `${prefix} ${error.message}`) : error;
+      throw isSwarmError(error) ? preconditionError(`${prefix} ${error.message}`) : error;
     } finally {
       sender.stop();
     }

@@ -2,7 +2,7 @@
 // the shim has to drop output as a result, it closes the session.
 
 import type { Container, Session } from "../../native/index.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
@@ -43,8 +43,7 @@ export async function* serveStream(
       return;
     }
     case "logs":
-      if (!source.isLogged)
-        throw new SwarmError("FailedPrecondition", "configured logging driver does not support reading");
+      if (!source.isLogged) throw preconditionError("configured logging driver does not support reading");
       yield* serveLogs(kind.value, source, signal);
       yield { frame: { $case: "exit", value: { code: 0 } } };
       return;
@@ -55,17 +54,17 @@ export async function* serveStream(
     case "probe":
     case "image":
     case undefined:
-      throw new SwarmError("InvalidArgument", "invalid stream request: expected exec, attach or logs");
+      throw invalid("invalid stream request: expected exec, attach or logs");
   }
 }
 
 function running({ container, open }: StreamSource): Container {
   if (container !== undefined) return container;
-  throw new SwarmError("FailedPrecondition", `task ${open.taskId} is not running`);
+  throw preconditionError(`task ${open.taskId} is not running`);
 }
 
 function execOptions(open: ExecOpen): Parameters<Container["exec"]>[0] {
-  if (open.args.length === 0) throw new SwarmError("InvalidArgument", "exec requires a command");
+  if (open.args.length === 0) throw invalid("exec requires a command");
   return {
     args: open.args,
     env: open.env,

@@ -1,7 +1,7 @@
 // Expands the templates in a task's environment, hostname and mounts, which can refer to the service, the task and the
 // node.
 
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { type TemplateNode, templateContextOf, hostnameOf } from "../../proto/model/task/template-context.ts";
@@ -60,8 +60,5 @@ function renderIfValid(text: string, info: TemplateContext): string {
 function pathOf(text: string, info: TemplateContext): string {
   const path = renderTemplate(text, info);
   if (path === text || (path.startsWith("/") && !path.split("/").includes(".."))) return path;
-  throw new SwarmError(
-    "InvalidArgument",
-    `mount path ${text} expands to ${path}: it must be absolute and must not contain ".."`,
-  );
+  throw invalid(`mount path ${text} expands to ${path}: it must be absolute and must not contain ".."`);
 }

@@ -1,7 +1,7 @@
 // Chooses the storage behind a volume from its record: a directory, a mounted file system, btrfs or a plugin.
 
 import { join } from "node:path";
-import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
+import { hasErrno, invalid } from "../../proto/base/errors.ts";
 import { volumeMount } from "../../proto/model/volume/volume.ts";
 import { type VolumeContent, isEmpty } from "./content.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
@@ -55,9 +55,7 @@ export class VolumeBackends {
     const kind = kindOf(record);
     const backend = this.#loaded.get(kind) ?? this.#loaders[kind === "plugin" ? kind : "sized"]?.();
     if (backend === undefined)
-      return Promise.reject(
-        new SwarmError("InvalidArgument", `volume ${record.name}: ${kind} volumes are not supported here`),
-      );
+      return Promise.reject(invalid(`volume ${record.name}: ${kind} volumes are not supported here`));
     this.#loaded.set(kind, backend);
     return backend;
   }

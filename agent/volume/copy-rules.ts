@@ -1,6 +1,6 @@
 // What the state of a copy allows: mounting, pruning, replacing and activating it.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
@@ -26,7 +26,7 @@ export function diskOf(record: VolumeRecord): VolumeDisk {
 
 export function checkMountable(record: VolumeRecord): void {
   const { state } = copyOf(record);
-  if (state !== "active") throw new SwarmError("FailedPrecondition", `volume ${record.name} ${NOT_MOUNTABLE[state]}`);
+  if (state !== "active") throw preconditionError(`volume ${record.name} ${NOT_MOUNTABLE[state]}`);
 }
 
 /** Another node is known to have the current copy. */
@@ -68,8 +68,7 @@ export function isActivated(record: VolumeRecord, { epoch, lineage }: ActivateWo
   if (copy.epoch === epoch && copy.lineage === lineage && copy.state !== "replica") return true;
   const known = Math.max(copy.epoch, copy.newerEpoch ?? 0);
   if (epoch > known) return false;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `cannot activate volume ${record.name} with epoch ${epoch}: this node already knows epoch ${known}. ${WHERE}`,
   );
 }

@@ -1,6 +1,6 @@
 // The Local service's handlers for this node's volumes.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { ListVolumesResponse, type LocalService, type PruneVolumesResponse, Volume } from "../../proto/gen/local.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
@@ -107,8 +107,5 @@ function checkLabels(labels: Readonly<Record<string, string>>): void {
   const entries = Object.entries(labels);
   if (entries.length <= LABELS_MAX && entries.every(([key, value]) => key.length + value.length <= LABEL_LENGTH_MAX))
     return;
-  throw new SwarmError(
-    "InvalidArgument",
-    `a volume can have at most ${LABELS_MAX} labels of up to ${LABEL_LENGTH_MAX} characters each`,
-  );
+  throw invalid(`a volume can have at most ${LABELS_MAX} labels of up to ${LABEL_LENGTH_MAX} characters each`);
 }

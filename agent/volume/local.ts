@@ -3,7 +3,7 @@
 
 import { join } from "node:path";
 import { VolumeTool } from "../../native/index.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
@@ -173,7 +173,7 @@ export class LocalVolumes {
         const remove = async (): Promise<void> => {
           const current = this.#catalog.find(volume.name);
           // A copy that a job has activated or replaced since it was chosen may be needed again.
-          if (current.record.copy !== volume.copy) throw new SwarmError("FailedPrecondition", "the volume has changed");
+          if (current.record.copy !== volume.copy) throw preconditionError("the volume has changed");
           await this.copies.checkNothingKept(current, signal);
           await this.#removeVolume(current, signal);
         };
@@ -297,8 +297,7 @@ export class LocalVolumes {
     const volume = this.#catalog.get(name);
     if (volume === undefined ? this.#catalog.removals.wasRequested(name) : await hasDataDir(volume.path)) return;
     this.changed.raise();
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume ls --cluster" on a manager for the other remedies`,
     );
   }
@@ -425,5 +424,5 @@ export class LocalVolumes {
 function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
   const running = users.filter(({ hasEnded }) => !hasEnded).map(({ task }) => task);
   const tasks = running.length > 0 ? running : users.map(({ task }) => `${task}, ended`);
-  return new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${tasks.join(", ")}]`);
+  return preconditionError(`remove ${name}: volume is in use - [${tasks.join(", ")}]`);
 }

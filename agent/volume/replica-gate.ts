@@ -3,7 +3,7 @@
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import { type VolumeRecord, copyOf } from "./record.ts";
 
@@ -51,8 +51,7 @@ export class ReplicaGate {
         if (verdict?.isOutdated === false) return;
         // A lower epoch means that the copy has been activated since.
         if (verdict !== undefined && verdict.epoch >= copyOf(record).epoch)
-          throw new SwarmError(
-            "FailedPrecondition",
+          throw preconditionError(
             `volume ${name} is outdated on this node, because a failover has replaced it. "tsswarm volume ls --cluster" shows the current copy`,
           );
         await abortable(this.#changed.promise, signal);

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type { ImageDirectory } from "../../native/index.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
@@ -51,8 +51,7 @@ export function checkStack({ driver, labels, name, options }: VolumeRecord, stac
 /** Using another driver's volume would put the data where nobody expects it. Empty accepts any driver. */
 export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, requested: string): void {
   if (requested === "" || requested === driver) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm ${name}"`,
   );
 }

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { isDiskFull, wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
@@ -116,10 +116,7 @@ export class StagedCopies implements VolumeStaging {
       const path = this.#path(of.id);
       const record = await readVolume(path);
       if (record === "damaged" || record.name !== of.name || !(await this.isComplete(of.id)))
-        throw new SwarmError(
-          "FailedPrecondition",
-          `the received copy of volume ${of.name} is missing or incomplete on this node`,
-        );
+        throw preconditionError(`the received copy of volume ${of.name} is missing or incomplete on this node`);
       await use({ record, path, inPlace: (await readFile(join(path, COMPLETE), "utf8")) === IN_PLACE });
     });
   }

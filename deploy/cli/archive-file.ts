@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import { type Context, writeAll } from "./context.ts";
 
 interface Output {
@@ -19,8 +19,7 @@ export async function saveArchive(
   pieces: AsyncIterable<Uint8Array>,
 ): Promise<void> {
   if (output.path !== "") return writeArchive(output, pieces);
-  if (stdout.isTTY === true)
-    throw new SwarmError("InvalidArgument", "cowardly refusing to save to a terminal. Use the -o flag or redirect");
+  if (stdout.isTTY === true) throw invalid("cowardly refusing to save to a terminal. Use the -o flag or redirect");
   for await (const chunk of pieces) await writeAll(stdout, chunk);
 }
 
@@ -55,14 +54,9 @@ async function checkOutputPath({ doing, path }: Output): Promise<boolean> {
     (found) => found.isDirectory(),
     () => false,
   );
-  if (!isDirectory)
-    throw new SwarmError(
-      "InvalidArgument",
-      `failed to ${doing}: invalid output path: directory "${directory}" does not exist`,
-    );
+  if (!isDirectory) throw invalid(`failed to ${doing}: invalid output path: directory "${directory}" does not exist`);
   const found = await stat(path).catch(() => undefined);
-  if (found?.isDirectory() === true)
-    throw new SwarmError("InvalidArgument", `failed to ${doing}: invalid output path: "${path}" is a directory`);
+  if (found?.isDirectory() === true) throw invalid(`failed to ${doing}: invalid output path: "${path}" is a directory`);
   return found !== undefined && !found.isFile();
 }
 

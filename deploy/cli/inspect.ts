@@ -1,7 +1,7 @@
 // Shared by all `inspect` commands: fetches each object, continues past missing ones, and prints JSON, a template or
 // the --pretty form.
 
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import type { Json } from "../docker/json/value.ts";
 import { type Context, print, warn } from "./context.ts";
 import { compileTemplate } from "../../proto/base/template.ts";
@@ -19,7 +19,7 @@ export interface InspectRequest<T> {
 export async function inspectObjects<T>(context: Context, request: InspectRequest<T>): Promise<void> {
   const { pretty, format, json } = request;
   if (pretty !== undefined && format !== undefined)
-    throw new SwarmError("InvalidArgument", "--format is incompatible with human friendly format");
+    throw invalid("--format is incompatible with human friendly format");
   const template = format === undefined || format === "json" ? undefined : compileTemplate(format);
   const found: T[] = [];
   const failures: string[] = [];

@@ -1,7 +1,7 @@
 // Flag helpers that many commands share: repeatable flags, filters and KEY=VALUE lists.
 
 import { type Command, Option } from "commander";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { parseInteger } from "../../proto/base/integer.ts";
 import { parsePair } from "../../proto/fields/text-forms.ts";
 import type { Filter } from "../../proto/gen/control.ts";
@@ -45,7 +45,7 @@ export function filtersOf(given: readonly string[] | undefined): readonly Filter
   const values = new Map<string, string[]>();
   for (const text of given ?? []) {
     const at = text.indexOf("=");
-    if (at <= 0) throw new SwarmError("InvalidArgument", `invalid filter "${text}": it must be KEY=VALUE`);
+    if (at <= 0) throw invalid(`invalid filter "${text}": it must be KEY=VALUE`);
     const key = text.slice(0, at).trim().toLowerCase();
     values.set(key, [...(values.get(key) ?? []), text.slice(at + 1).trim()]);
   }
@@ -64,11 +64,10 @@ export function envOf(
 ): readonly string[] {
   return (given ?? []).flatMap((text) => {
     if (text.includes("=") && !text.startsWith("=")) return [text];
-    if (text === "" || text.startsWith("="))
-      throw new SwarmError("InvalidArgument", `invalid environment variable: ${text}`);
+    if (text === "" || text.startsWith("=")) throw invalid(`invalid environment variable: ${text}`);
     const value = shell[text];
     if (value?.includes("\uFFFD") === true)
-      throw new SwarmError("InvalidArgument", `the value of ${text} in this shell is not UTF-8: convert it first`);
+      throw invalid(`the value of ${text} in this shell is not UTF-8: convert it first`);
     return value === undefined ? [] : [`${text}=${value}`];
   });
 }
@@ -76,8 +75,7 @@ export function envOf(
 /** Reads an --env-file, which has one KEY=VALUE per line. Lines starting with # are comments. */
 export function envFile(path: string, shell: Readonly<Record<string, string | undefined>>): readonly string[] {
   const invalidName = (line: number, name: string): Error =>
-    new SwarmError(
-      "InvalidArgument",
+    invalid(
       `poorly formatted environment: line ${line} of ${path}: variable '${name}' is empty or contains whitespaces`,
     );
   return parseEnvFile(readLines(path, "--env-file"), invalidName).flatMap(([name, value]) =>

@@ -1,7 +1,7 @@
 // Manages the CLI's terminal while it is attached to a process in a container.
 
 import { spawnSync } from "node:child_process";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import type { Context } from "./context.ts";
 import { IS_WINDOWS } from "./host-files.ts";
 
@@ -19,8 +19,7 @@ export function consoleSize(context: Context, { tty }: { readonly tty?: boolean 
 
 /** Throws InvalidArgument. */
 export function checkTerminal(context: Context, wanted: { readonly tty: boolean; readonly stdin: boolean }): void {
-  if (wanted.tty && wanted.stdin && context.stdin.isTTY !== true)
-    throw new SwarmError("InvalidArgument", "the input device is not a TTY");
+  if (wanted.tty && wanted.stdin && context.stdin.isTTY !== true) throw invalid("the input device is not a TTY");
 }
 
 /** Passes all keys through unchanged until `releaseInput` is called. */

@@ -3,7 +3,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync } from "node:fs";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import { REPLACEMENT, linesOf, readBounded } from "../client/small-files.ts";
 
 /** Without it, a replacement character that the user typed cannot be told from an invalid byte. */
@@ -30,8 +30,5 @@ export function readLines(path: string, flag: string): readonly string[] {
 export function checkArgumentEncoding(words: readonly string[]): void {
   const strange = words.find((word) => word.includes(REPLACEMENT));
   if (strange === undefined || (existsSync(ARGUMENTS) && isUtf8(readFileSync(ARGUMENTS)))) return;
-  throw new SwarmError(
-    "InvalidArgument",
-    `${JSON.stringify(strange)} is not UTF-8: type it in a terminal whose character encoding is UTF-8`,
-  );
+  throw invalid(`${JSON.stringify(strange)} is not UTF-8: type it in a terminal whose character encoding is UTF-8`);
 }

@@ -2,7 +2,7 @@
 
 import { TaskState, isTerminal, taskStateName } from "../../proto/model/task/state.ts";
 import type { Command } from "commander";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import type { NodeVerdict, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
@@ -20,7 +20,7 @@ export function addWhy(command: Command, context: Context): void {
     .argument("<task|service>")
     .action(async (ref: string, { format }: { readonly format: string }) => {
       if (format !== "table" && format !== "json")
-        throw new SwarmError("InvalidArgument", `invalid --format "${format}": it must be table or json`);
+        throw invalid(`invalid --format "${format}": it must be table or json`);
       const control = await context.control();
       const answer = await control.why({ ref }, { signal: context.signal });
       if (format === "json") print(context, JSON.stringify(whyJson(answer), null, 4));

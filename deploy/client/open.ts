@@ -2,7 +2,7 @@
 // the first call, and code for remote daemons is loaded only for them.
 
 import { childSignal } from "../../proto/base/abort.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { type Selection, type Target, localHost, select, socketPathOf } from "./contexts/selection.ts";
 import type { Connection } from "./transport/grpc.ts";
 import { type DaemonClient, createDaemonClient } from "./client.ts";
@@ -70,7 +70,7 @@ export function openClient(
     // Every other command fails on its first call, and some need no daemon. Doctor ignores errors of its calls.
     if (name === "doctor") await transports();
     else if (name.startsWith("lab ") && (target.host ?? target.context ?? target.node) !== undefined)
-      throw new SwarmError("InvalidArgument", "a lab runs on this host: remove --host, --context and --node");
+      throw invalid("a lab runs on this host: remove --host, --context and --node");
   };
   const close = (): void => {
     // Abandoned calls would keep the process alive.

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { closeSync, openSync, readSync } from "node:fs";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import { SMALL_FILE_BYTES_MAX as BYTES_MAX } from "../../proto/base/small-file.ts";
 import { printBytes } from "../../proto/base/units.ts";
 import { VALUES_MAX } from "../../proto/base/value-limit.ts";
@@ -50,8 +50,7 @@ function readStart(path: string): Buffer {
 
 /** `name` identifies the text in errors. */
 export function linesOf(bytes: Buffer, name: string): readonly string[] {
-  if (isUtf16(bytes))
-    throw new SwarmError("InvalidArgument", `${name}: line 1 is UTF-16, not UTF-8: save the file as UTF-8`);
+  if (isUtf16(bytes)) throw invalid(`${name}: line 1 is UTF-16, not UTF-8: save the file as UTF-8`);
   const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
   const lines = text.split(text.includes("\n") ? /\r?\n/ : "\r", VALUES_MAX + 2);
   if (lines.length > VALUES_MAX + 1)
@@ -59,12 +58,11 @@ export function linesOf(bytes: Buffer, name: string): readonly string[] {
   const strange =
     text.includes(REPLACEMENT) && !isUtf8(bytes) ? lines.findIndex((line) => line.includes(REPLACEMENT)) : -1;
   if (strange >= 0)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `${name}: line ${strange + 1} is not UTF-8 but looks like Latin-1 (Windows-1252): save the file as UTF-8`,
     );
   const zero = text.includes("\0") ? lines.findIndex((line) => line.includes("\0")) : -1;
-  if (zero >= 0) throw new SwarmError("InvalidArgument", `${name}: line ${zero + 1} has a zero byte: not a text file`);
+  if (zero >= 0) throw invalid(`${name}: line ${zero + 1} has a zero byte: not a text file`);
   return lines;
 }
 

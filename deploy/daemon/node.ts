@@ -175,8 +175,7 @@ export class SwarmNode {
     this.#shutdown ??= shutDownNode(this.#options, this.#membership ?? this.#locked?.nodeAgent);
     await this.#shutdown;
     // Only the agent stops tasks, and this node has none.
-    if (this.#startError !== "")
-      throw new SwarmError("FailedPrecondition", `this node's tasks were not stopped: ${this.#startError}`);
+    if (this.#startError !== "") throw preconditionError(`this node's tasks were not stopped: ${this.#startError}`);
   }
 
   /** Throws FailedPrecondition on a node that is not a manager. */
@@ -197,7 +196,7 @@ export class SwarmNode {
   /** Throws FailedPrecondition on a node that is not a manager. */
   manager(): GroupManager {
     const manager = this.#membership?.manager;
-    if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
+    if (this.#startError !== "") throw preconditionError(this.#startError);
     if (this.#locked !== undefined) throw lockedError();
     if (manager === undefined) throw notManager(this.#membership !== undefined);
     return manager;
@@ -441,7 +440,7 @@ export class SwarmNode {
 
   #requireNoCluster(): void {
     if (this.#shutdown !== undefined) throw preconditionError(SHUTTING_DOWN);
-    if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
+    if (this.#startError !== "") throw preconditionError(this.#startError);
     if (this.#agent !== undefined) {
       throw new SwarmError(
         "FailedPrecondition",
@@ -453,8 +452,7 @@ export class SwarmNode {
     if (hasUnfinishedLeave(this.#options))
       throw preconditionError("this node has not finished leaving its cluster: run `tsswarm swarm leave` again");
     if (existsSync(join(this.#options.options.stateDir, "manager"))) {
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `${join(this.#options.options.stateDir, "manager")} holds the state of a cluster, but this node's identity is missing: restore the node directory, or discard the state with 'tsswarm swarm leave --force'`,
       );
     }
@@ -463,10 +461,7 @@ export class SwarmNode {
   /** Allows only one init, join, leave or unlock at a time. */
   async #exclusively<T>(body: () => Promise<T>): Promise<T> {
     if (this.#busy)
-      throw new SwarmError(
-        "FailedPrecondition",
-        "another init, join or leave is in progress on this node; wait for it to finish",
-      );
+      throw preconditionError("another init, join or leave is in progress on this node; wait for it to finish");
     this.#busy = true;
     try {
       return await body();

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { ip, run } from "./run.ts";
 
 const PROGRAMS = ["wirefilter", "dpipe", "vde_plug"];
@@ -22,8 +22,7 @@ export async function delayLink(
   const dirs = (process.env["PATH"] ?? "").split(":");
   const missing = PROGRAMS.find((name) => !dirs.some((dir) => existsSync(join(dir, name))));
   if (missing !== undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `command ${missing} not found; --delay needs the Debian packages vde-wirefilter and vdeplug`,
     );
   const taps = [device, FAR_TAP];

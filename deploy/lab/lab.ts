@@ -6,7 +6,7 @@ import { mkdir, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
 import { type Topology, layoutOf } from "./topology.ts";
 
@@ -110,20 +110,18 @@ export function planLab(options: {
 }): Lab {
   const { name, managers, workers, heartbeatPeriodMs, genericResources = [], topology = "flat", delayMs = 0 } = options;
   if (!NAME.test(name)) {
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid lab name "${name}": must be 1 to 16 lowercase letters, digits or dashes, starting with a letter`,
     );
   }
-  if (managers < 1) throw new SwarmError("InvalidArgument", "a lab needs at least one manager");
-  if (managers > MANAGERS_MAX)
-    throw new SwarmError("InvalidArgument", `a lab can have at most ${MANAGERS_MAX} managers, got ${managers}`);
+  if (managers < 1) throw invalid("a lab needs at least one manager");
+  if (managers > MANAGERS_MAX) throw invalid(`a lab can have at most ${MANAGERS_MAX} managers, got ${managers}`);
   if (managers + workers > NODES_MAX)
-    throw new SwarmError("InvalidArgument", `a lab can have at most ${NODES_MAX} nodes, got ${managers + workers}`);
+    throw invalid(`a lab can have at most ${NODES_MAX} nodes, got ${managers + workers}`);
   if (delayMs !== 0 && topology !== "sites")
-    throw new SwarmError("InvalidArgument", "--delay applies to the links between sites; add --topology sites");
+    throw invalid("--delay applies to the links between sites; add --topology sites");
   if (delayMs < 0 || delayMs > DELAY_MS_MAX)
-    throw new SwarmError("InvalidArgument", `--delay must be between 0 and ${DELAY_MS_MAX} ms, got ${delayMs} ms`);
+    throw invalid(`--delay must be between 0 and ${DELAY_MS_MAX} ms, got ${delayMs} ms`);
   const nodes = [
     ...Array.from({ length: managers }, (_, index) => ({ name: `m${index + 1}`, role: "manager" as const })),
     ...Array.from({ length: workers }, (_, index) => ({ name: `w${index + 1}`, role: "worker" as const })),
@@ -148,8 +146,7 @@ function resourcesByNode(
   const parts = given.map((text) => {
     const [, node, resource] = /^(?:([a-z0-9-]+):)?([^:]+=.+)$/.exec(text) ?? [];
     if (resource === undefined || (node !== undefined && !nodes.some(({ name }) => name === node)))
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `invalid --node-generic-resource "${text}": expected [NODE:]KIND=VALUE, where NODE is one of ${nodes.map(({ name }) => name).join(", ")}`,
       );
     parseNodeResources([resource]);

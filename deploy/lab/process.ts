@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSyn
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
@@ -24,8 +24,7 @@ export const BIN_DIR: string = fileURLToPath(
 /** Starts the node's daemon detached, with its output in the node's log file. */
 export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
   const paths = labNodePaths(lab.name, node.name);
-  if (daemonPid(lab, node.name) !== undefined)
-    throw new SwarmError("FailedPrecondition", `the daemon on ${node.name} is already running`);
+  if (daemonPid(lab, node.name) !== undefined) throw preconditionError(`the daemon on ${node.name} is already running`);
   await mkdir(paths.stateDir, { recursive: true, mode: 0o700 });
   await mkdir(paths.runDir, { recursive: true, mode: 0o700 });
   const log = openSync(paths.log, "a");
@@ -74,7 +73,7 @@ export function daemonPid(lab: Lab, node: string): number | undefined {
 /** Sends SIGKILL to the daemon only. Throws FailedPrecondition if it is not running. */
 export async function killDaemon(lab: Lab, node: string): Promise<void> {
   const pid = daemonPid(lab, node);
-  if (pid === undefined) throw new SwarmError("FailedPrecondition", `the daemon on ${node} is not running`);
+  if (pid === undefined) throw preconditionError(`the daemon on ${node} is not running`);
   process.kill(pid, "SIGKILL");
   await untilGone(() => [pid].filter(isRunning), node);
 }

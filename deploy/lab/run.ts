@@ -1,7 +1,7 @@
 // Runs a command to completion, and includes its standard error in any failure.
 
 import { spawn } from "node:child_process";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 
 const OUTPUT_MAX = 1_048_576;
 
@@ -21,8 +21,7 @@ export function run(
       if (options.signal.aborted) reject(options.signal.reason as Error);
       else if (error.code === "ENOENT")
         reject(
-          new SwarmError(
-            "FailedPrecondition",
+          preconditionError(
             `command ${program} not found; a lab needs the Debian packages iproute2, nftables and util-linux`,
           ),
         );

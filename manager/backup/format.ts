@@ -2,7 +2,7 @@
 // encrypted (encryption.ts), a backup exposes the CA key and join tokens and must be treated as a secret.
 
 import { createHash } from "node:crypto";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { type SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import type { MissingImage } from "../../proto/gen/backups.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 
@@ -163,5 +163,5 @@ export function lengthPrefix(bytes: Uint8Array): Buffer {
 }
 
 export function invalidBackup(why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `the backup cannot be used: ${why}`);
+  return invalid(`the backup cannot be used: ${why}`);
 }

@@ -2,7 +2,7 @@
 // them any time, but only managers have the passphrase that encrypts the state and the time inside it.
 
 import { Readable } from "node:stream";
-import { SwarmError, errorText, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 import type { BackupSource } from "../../proto/model/image/backup.ts";
@@ -74,7 +74,7 @@ function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
 async function authenticate(chunks: readonly Uint8Array[], passphrase: string): Promise<BackupHeader> {
   // decryptBackup would advise restoring it without a passphrase.
   if (passphrase === "" || Buffer.concat(chunks, ENCRYPTED_BACKUP_HEADER.length).toString() !== ENCRYPTED_BACKUP_HEADER)
-    throw new SwarmError("InvalidArgument", "it is not encrypted");
+    throw invalid("it is not encrypted");
   return decodeBackup(decryptBackup(Readable.from(chunks), passphrase));
 }
 

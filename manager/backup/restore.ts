@@ -2,7 +2,7 @@
 // it. Services, tasks, workers, the permanent join tokens and the CA are unchanged, and users are suspended.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
@@ -40,10 +40,7 @@ export async function restoreGroup(
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)
-    throw new SwarmError(
-      "InvalidArgument",
-      "the backup cannot be used: it does not contain the cluster named in its header",
-    );
+    throw invalid("the backup cannot be used: it does not contain the cluster named in its header");
   const { rootCa } = cluster;
   const authority = await Authority.openStored({ clock, random }, signingRoot(rootCa));
   const issued = await authority.issue(request.csrPem, {

@@ -1,7 +1,7 @@
 // Decides whether a join token admits a node, and records the use together with the node. handlers.ts decides once
 // before it signs a certificate, and again in the transaction, so that concurrent joins cannot exceed a token's uses.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { RejoinNodeRequest } from "../../proto/gen/ca.ts";
 import type { JoinTokenUse } from "../../proto/gen/join-tokens.ts";
@@ -57,8 +57,7 @@ export function admit(view: ReadTx, request: JoinRequest, nowMs: number): Admiss
 /** Throws FailedPrecondition for a release that the dispatcher would not let register. */
 export function checkJoinLevel(view: ReadTx, level = 1): void {
   if (view.clusters.all()[0]?.spec.encryptDataPath !== true || level >= ENCRYPTION.level) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `the cluster has --encrypt-data-path, which needs tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later: upgrade this node, then join again`,
   );
 }
@@ -90,7 +89,7 @@ export function storeAdmitted(
 /** Returns the node whose ID the request may take. Throws PermissionDenied or FailedPrecondition with the reason. */
 export function rejoining(view: ReadTx, request: RejoinNodeRequest, nowMs: number): NormalizedNode {
   admit(view, request, nowMs);
-  const refused = (why: string): SwarmError => new SwarmError("FailedPrecondition", why);
+  const refused = (why: string): SwarmError => preconditionError(why);
   if (view.clusters.get(request.clusterId) === undefined) throw refused("the token is for another cluster");
   const node = view.nodes.get(request.nodeId);
   if (node === undefined) throw refused("the node was removed, or joined after the restored backup was made");

@@ -7,7 +7,7 @@ import { X509Certificate, createPrivateKey, webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { StoredRoot } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -192,7 +192,7 @@ async function requestedKey(csrPem: string): Promise<x509.PublicKey> {
 }
 
 function badRequest(detail: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid certificate signing request: ${detail}`);
+  return invalid(`invalid certificate signing request: ${detail}`);
 }
 
 /** Returns a positive, full-length serial number in hex. */

@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type {
@@ -101,7 +101,7 @@ class NodeCa {
     if (this.#inProgress >= CONCURRENT_REQUESTS_MAX)
       throw new SwarmError("ResourceExhausted", "too many concurrent certificate requests; try again");
     if (request.csrPem.length > CSR_LENGTH_MAX)
-      throw new SwarmError("InvalidArgument", `the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
+      throw invalid(`the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
     this.#inProgress += 1;
     try {
       return await issue();
@@ -168,7 +168,7 @@ class NodeCa {
     caller: Caller,
   ): Promise<Record<string, never>> {
     if (rootDigests.length > 2 || ![issuerDigest, ...rootDigests].every((digest) => DIGEST.test(digest)))
-      throw new SwarmError("InvalidArgument", "invalid certificate report: expected the digests of at most two roots");
+      throw invalid("invalid certificate report: expected the digests of at most two roots");
     const { keyHash, nodeId } = this.#holder(caller);
     await this.#options.store.update((tx) => {
       const node = tx.nodes.get(nodeId);
@@ -242,8 +242,7 @@ function checkSameRoots(view: ReadTx, { rootCa }: Signed): void {
 }
 
 function tooOld(): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `the root CA is being rotated: upgrade this node to tsswarm ${firstReleaseOfLevel(CA_ROTATION.level)} or later, or join it afterwards`,
   );
 }
@@ -259,7 +258,7 @@ function checkNotDemoting({ id, role, spec }: NormalizedNode): void {
 function availability(requested: NodeSpec_Availability): NodeSpec_Availability {
   const known: readonly number[] = Object.values(NodeSpec_Availability);
   if (known.includes(requested)) return requested;
-  throw new SwarmError("InvalidArgument", `invalid availability ${requested}: use active, pause or drain`);
+  throw invalid(`invalid availability ${requested}: use active, pause or drain`);
 }
 
 function removed(nodeId: string): SwarmError {

@@ -2,7 +2,7 @@
 // token cannot keep a manager from joining.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
@@ -19,13 +19,11 @@ export function checkRoomFor(view: ReadTx, role: NodeRole): void {
   const name = role === NodeRole.MANAGER ? "manager" : "worker";
   const nodes = view.nodes.all().filter((node) => node.role === role);
   if (nodes.length >= NODES_MAX)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the cluster has ${NODES_MAX} ${name}s, which is the limit: remove unused ones with \`tsswarm node rm\``,
     );
   if (nodes.filter((node) => !hasRegistered(node)).length >= UNREGISTERED_MAX)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `${UNREGISTERED_MAX} ${name}s have joined but not connected, which is the limit: try again when they have connected or expired. If they are not yours, run \`tsswarm swarm join-token --rotate ${name}\` on a manager`,
     );
 }

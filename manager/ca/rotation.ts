@@ -2,7 +2,7 @@
 // stored state, so a new leader continues where the last one stopped. See decision 0060.
 
 import { sign } from "node:crypto";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { retry } from "../../proto/base/retry.ts";
@@ -35,8 +35,7 @@ export async function prepareRotation(
     const rootCa = { ...cluster.rootCa, forceRotate: request.forceRotate || cluster.rootCa.forceRotate };
     const isTarget = caDigest === targetRoot(rootCa).caDigest;
     if (rootCa.rotation !== undefined && isSupplied && !isTarget)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         "a rotation to another root is in progress; wait for it with `tsswarm swarm ca --rotate`, then try again",
       );
     if (rootCa.rotation !== undefined || isTarget) {

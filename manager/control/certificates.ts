@@ -1,6 +1,6 @@
 // Handlers for certificates, and the storage of the EAB key, which is kept out of the cluster's spec.
 
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import {
   type GetRouteCaResponse,
@@ -31,9 +31,9 @@ export function retryCertificate(store: Store, { host }: RetryCertificateRequest
     const certificate = decidingCertificate(tx, host.toLowerCase());
     if (certificate?.unusedSinceMs !== 0) throw notFound("certificate for", host.slice(0, 255));
     const { failure, source } = certificate;
-    if (failure === undefined) throw new SwarmError("FailedPrecondition", `no order for ${host} has failed`);
+    if (failure === undefined) throw preconditionError(`no order for ${host} has failed`);
     if (source !== RouteConfig_Tls.ACME || failure.retryAtMs === 0)
-      throw new SwarmError("FailedPrecondition", `a retry cannot help ${host}: ${failure.message}`);
+      throw preconditionError(`a retry cannot help ${host}: ${failure.message}`);
     tx.certificates.update({
       ...withMeta(certificate),
       failure: { ...failure, retryAtMs: tx.atMs, dnsWaits: DNS_WAITS_MAX },

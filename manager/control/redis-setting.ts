@@ -1,7 +1,7 @@
 // Sets, changes and removes the cluster's Redis. The leader tests a new server before storing the setting.
 
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
 import { type RecordSink, DAY_MS } from "../../proto/model/redis/sink.ts";
@@ -57,8 +57,7 @@ function checkNodesSupport(view: ReadTx): void {
   const { level, what } = REDIS_WORKER_URL;
   for (const { engineVersion, hostname } of view.nodes.all().map((node) => node.description))
     if (levelOfVersion(engineVersion) === REDIS.level)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `${what} needs every node at tsswarm ${firstReleaseOfLevel(level)} or later; ${hostname} runs ${engineVersion}: upgrade it first`,
       );
 }
@@ -83,7 +82,7 @@ function warningsOf(
 
 function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
   const { url = before.url, retentionMs = before.retentionMs } = request;
-  if (url === "") throw new SwarmError("FailedPrecondition", "this swarm has no Redis: set one with --redis-url-stdin");
+  if (url === "") throw preconditionError("this swarm has no Redis: set one with --redis-url-stdin");
   const parsed = parseRedisUrl(url);
   const { caPem = parsed.isTls ? before.caPem : "" } = request;
   if (caPem !== "" && !parsed.isTls)

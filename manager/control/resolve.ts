@@ -1,6 +1,6 @@
 // Resolves a user's reference (an ID, a name or a unique ID prefix) to one object.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 
 export interface Named {
   readonly id: string;
@@ -21,15 +21,14 @@ const SHOWN_MAX = 5;
 /** Throws NotFound ("service web not found") or InvalidArgument ("service ab is ambiguous (2 matches found)"). */
 export function resolve<T extends Named>(ref: string, candidates: Candidates<T>): T {
   const { noun } = candidates;
-  if (ref === "") throw new SwarmError("InvalidArgument", `a ${noun} name, ID or ID prefix is required`);
+  if (ref === "") throw invalid(`a ${noun} name, ID or ID prefix is required`);
   if (ref.length > REF_LENGTH_MAX) throw notFound(noun, `${ref.slice(0, 80)}...`);
   const exact = candidates.byId(ref);
   if (exact !== undefined) return exact;
   const named = candidates.byName(ref);
   const found = named.length > 0 ? named : [...candidates.all()].filter((object) => object.id.startsWith(ref));
   if (found.length > 1)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `${noun} ${ref} is ambiguous (${found.length} matches found): use the ID of the one you mean (${idsOf(found)})`,
     );
   const [only] = found;

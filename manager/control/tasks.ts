@@ -1,6 +1,6 @@
 // Lists tasks with Docker's filters, and resolves a task name or ID.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import type { Filter, ListRequest, ListTasksResponse, RefRequest } from "../../proto/gen/control.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -84,10 +84,7 @@ function taskFilters(view: ReadTx): FilterTable<NormalizedTask> {
     "desired-state": (value) => {
       const state = STATE_NAMES.get(value.toLowerCase());
       if (state === undefined)
-        throw new SwarmError(
-          "InvalidArgument",
-          `invalid desired-state filter: '${value}': it must be one of running, shutdown, accepted`,
-        );
+        throw invalid(`invalid desired-state filter: '${value}': it must be one of running, shutdown, accepted`);
       return (task) => task.desiredState === state;
     },
   };

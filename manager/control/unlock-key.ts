@@ -1,6 +1,6 @@
 // The cluster's unlock key in the store: its changes, and which managers have applied the last one.
 
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Autolock, GetUnlockKeyResponse } from "../../proto/gen/autolock.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -42,8 +42,7 @@ export function unlockKeyStatus(view: ReadTx, members: readonly MemberInfo[]): G
 export function confirmUnlockKey(tx: WriteTx, nodeId: string, generation: number): void {
   const node = tx.nodes.get(nodeId);
   if (node === undefined) throw new SwarmError("PermissionDenied", `node ${nodeId} is not a member of this cluster`);
-  if (generation > autolockOf(tx).generation)
-    throw new SwarmError("InvalidArgument", `there is no unlock key of generation ${generation}`);
+  if (generation > autolockOf(tx).generation) throw invalid(`there is no unlock key of generation ${generation}`);
   if (generation > (node.unlockKeyGeneration ?? 0)) tx.nodes.update({ ...node, unlockKeyGeneration: generation });
 }
 

@@ -1,6 +1,6 @@
 // Adds, changes, lists, tests and removes alert webhooks. Only the origin of a webhook's URL is ever displayed.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { because } from "../../proto/base/reason.ts";
 import {
@@ -83,7 +83,7 @@ export async function testWebhook(
   ref: string,
   signal: AbortSignal,
 ): Promise<TestWebhookResponse> {
-  if (alerts === undefined) throw new SwarmError("FailedPrecondition", "this manager does not send alerts");
+  if (alerts === undefined) throw preconditionError("this manager does not send alerts");
   return await alerts.test(findWebhook(store.view(), ref), signal);
 }
 

@@ -1,7 +1,7 @@
 // Validates a node's description. It ends up in every node's network table, so invalid values are rejected here, where
 // they affect only the sender.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
 import { isPublicKey } from "../../proto/base/x25519.ts";
 import { type DataPath, NodeDescription } from "../../proto/gen/objects.ts";
@@ -25,11 +25,11 @@ const NANO_CPUS_MAX = 1e15;
 
 /** Throws InvalidArgument, naming the invalid field. */
 export function checkDescription(description: NodeDescription | undefined): NodeDescription {
-  if (description === undefined) throw new SwarmError("InvalidArgument", "a node description is required to register");
+  if (description === undefined) throw invalid("a node description is required to register");
   const { engineLabels, engineVersion, hostname, kernelVersion, platform } = description;
   if (!/^[\x21-\x7e]{1,253}$/.test(hostname)) throw wrong("hostname", hostname);
   if (NodeDescription.encode(description).finish().byteLength > BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `the node description is larger than ${BYTES_MAX} bytes`);
+    throw invalid(`the node description is larger than ${BYTES_MAX} bytes`);
   const texts = {
     architecture: platform?.architecture ?? "",
     "operating system": platform?.os ?? "",
@@ -81,8 +81,7 @@ function checkTunnel({ localAddr, nextPublicKey, ownAddrs, publicKey }: TunnelSu
 /** Throws FailedPrecondition for a node that would send the cluster's traffic in clear. */
 export function checkAdmissible(view: ReadTx, { engineVersion, hostname }: NodeDescription): void {
   if (view.clusters.all()[0]?.spec.encryptDataPath !== true || knowsEncryption({ engineVersion })) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `the cluster has --encrypt-data-path, which needs tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later, and ${hostname} runs ${engineVersion || "an older version"}: upgrade it`,
   );
 }
@@ -97,5 +96,5 @@ function isHost(text: string): boolean {
 
 function wrong(what: string, value: string | number): SwarmError {
   const shown = JSON.stringify(typeof value === "string" ? value.slice(0, 80) : value);
-  return new SwarmError("InvalidArgument", `the node reports ${shown} as its ${what}, which is not valid`);
+  return invalid(`the node reports ${shown} as its ${what}, which is not valid`);
 }

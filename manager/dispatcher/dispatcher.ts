@@ -1,7 +1,7 @@
 // The dispatcher, as in SwarmKit: registers nodes, tracks their heartbeats, sends them their tasks and records task
 // statuses. It makes no decisions about tasks.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -140,7 +140,7 @@ export class Dispatcher {
       },
       leave: async (_request, { caller }) => {
         const { id } = this.#sessions.node(nodeOf(caller).nodeId);
-        this.#sessions.end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
+        this.#sessions.end(id, preconditionError(`node ${id} has left the cluster`));
         await this.#life.left(id);
         await this.#restoreReports.left(id);
         for (const each of options.store.view().attachments.byNode(id)) await detachContainer(options.store, each);

@@ -1,7 +1,7 @@
 // The nodes' current sessions. Registers them, and checks that a call belongs to one.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { newId } from "../../proto/model/ids.ts";
@@ -50,7 +50,7 @@ export class SessionRegistry {
     if (before !== undefined && before.id === sessionId) return before;
     if (!this.#registrations.admit(nodeId))
       throw new SwarmError("Unavailable", `node ${nodeId} is registering too often; wait a few seconds`);
-    this.end(nodeId, new SwarmError("FailedPrecondition", `a newer session of node ${nodeId} replaced this one`));
+    this.end(nodeId, preconditionError(`a newer session of node ${nodeId} replaced this one`));
     const session = new Session({ id: newId(this.#options.random), nodeId });
     this.#sessions.set(nodeId, session);
     this.#options.logger.info("node registered", { node: nodeId });
@@ -61,8 +61,7 @@ export class SessionRegistry {
   current(caller: Caller, sessionId: string): Session {
     const { id } = this.node(nodeOf(caller).nodeId);
     const session = this.#sessions.get(id);
-    if (session?.id !== sessionId)
-      throw new SwarmError("FailedPrecondition", `node ${id} has no session with this id; register again`);
+    if (session?.id !== sessionId) throw preconditionError(`node ${id} has no session with this id; register again`);
     return session;
   }
 

@@ -1,7 +1,7 @@
 // One node's registration: its id, its streams and their pending updates. A reopened stream replaces the previous one.
 
 import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
 
@@ -48,7 +48,7 @@ export class Session {
   }
 
   open(kind: StreamKind, caller: AbortSignal): SessionStream {
-    this.#streams.get(kind)?.abort(new SwarmError("FailedPrecondition", "the agent reopened this stream"));
+    this.#streams.get(kind)?.abort(preconditionError("the agent reopened this stream"));
     const stream = childSignal(caller);
     const end = (): void => stream.abort(this.#ended.signal.reason);
     if (this.#ended.signal.aborted) end();

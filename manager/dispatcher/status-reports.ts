@@ -1,6 +1,6 @@
 // Validates agents' task status reports. Every string and list is bounded, and a task's state only moves forward.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { parseIpRange } from "../../proto/base/ip.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { codeOnly } from "../../proto/base/reason.ts";
@@ -32,9 +32,9 @@ export function checkUpdates(
   from: { readonly nodeId: string; readonly find: (id: string) => NormalizedTask | undefined },
 ): CheckedUpdate[] {
   if (updates.length > UPDATES_MAX)
-    throw new SwarmError("InvalidArgument", `a report has ${updates.length} statuses; the limit is ${UPDATES_MAX}`);
+    throw invalid(`a report has ${updates.length} statuses; the limit is ${UPDATES_MAX}`);
   return updates.flatMap(({ taskId, status }) => {
-    if (status === undefined) throw new SwarmError("InvalidArgument", "a report has no status");
+    if (status === undefined) throw invalid("a report has no status");
     const task = from.find(taskId);
     if (task === undefined) return [];
     if (task.nodeId !== from.nodeId)
@@ -55,21 +55,20 @@ export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
 export function checkStatus(status: TaskStatus): TaskStatus {
   const known = Object.values(TaskState).includes(status.state);
   if (!known || status.state < TaskState.ASSIGNED || status.state > TaskState.REJECTED)
-    throw new SwarmError("InvalidArgument", `an agent cannot report state ${status.state}`);
+    throw invalid(`an agent cannot report state ${status.state}`);
   if (status.ports.length > PORTS_MAX || (status.container?.addresses.length ?? 0) > ADDRESSES_MAX)
-    throw new SwarmError("InvalidArgument", "a status has too many ports or addresses");
+    throw invalid("a status has too many ports or addresses");
   const texts = [status.container?.containerId ?? "", ...(status.container?.addresses ?? [])];
   if (texts.some((text) => text.length > 128) || status.ports.some((port) => port.name.length > 64))
-    throw new SwarmError("InvalidArgument", "a status has an id, address or port name that is too long");
+    throw invalid("a status has an id, address or port name that is too long");
   const bad = status.container?.addresses.find((address) => parseIpRange(address) === undefined);
-  if (bad !== undefined)
-    throw new SwarmError("InvalidArgument", `a status has an invalid address ${JSON.stringify(bad)}`);
+  if (bad !== undefined) throw invalid(`a status has an invalid address ${JSON.stringify(bad)}`);
   const port = status.ports.find(({ publishedPort, targetPort }) => publishedPort > PORT_MAX || targetPort > PORT_MAX);
-  if (port !== undefined) throw new SwarmError("InvalidArgument", `a status has a port greater than ${PORT_MAX}`);
+  if (port !== undefined) throw invalid(`a status has a port greater than ${PORT_MAX}`);
   const { listeners = [], ports = [] } = status.closedPorts ?? {};
   const isTooLong = Math.max(listeners.length, ports.length) > LISTED_PORTS_MAX;
   if (isTooLong || listeners.some(({ address }) => !/^[\da-f.:]{2,45}$/.test(address)))
-    throw new SwarmError("InvalidArgument", "a status has too many closed ports or listeners, or an invalid listener");
+    throw invalid("a status has too many closed ports or listeners, or an invalid listener");
   return {
     ...status,
     why: codeOnly(status.why),

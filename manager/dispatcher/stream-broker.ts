@@ -4,7 +4,7 @@
 
 import { abortable, childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { StreamRequest } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
@@ -151,7 +151,7 @@ export class StreamBroker {
     try {
       const first = await abortable(frames.next(), child.signal);
       if (first.done === true || first.value.frame?.$case !== "accept")
-        throw new SwarmError("InvalidArgument", "the first frame of a stream must accept it");
+        throw invalid("the first frame of a stream must accept it");
       return first.value.frame.value;
     } finally {
       cancel();

@@ -1,6 +1,6 @@
 // Serves a task's secrets and configs to the node that must run it. This is the only way secret contents reach a node.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
 import type { NormalizedFileVersion } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -27,10 +27,9 @@ export function taskFiles(
     task.spec.container[`${noun}s`].map((reference) => {
       const { name } = reference;
       const version = view.fileVersions.get(versionId(reference));
-      if (version === undefined) throw new SwarmError("FailedPrecondition", `${noun} ${name} was removed`);
+      if (version === undefined) throw preconditionError(`${noun} ${name} was removed`);
       if (version.data.length > 0) return version;
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `${noun} ${name} has no content because it was restored from an unencrypted backup; set it with 'tsswarm ${noun} set ${name}'`,
       );
     }),

@@ -1,6 +1,6 @@
 // The dispatcher's volume calls. Validates a node's report and stores it in as many transactions as needed.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import {
   type ReportVolumesRequest,
@@ -83,8 +83,5 @@ function wasMovedAway(view: ReadTx, node: NormalizedNode, name: string): boolean
 
 function checkNames(names: readonly string[]): void {
   if (names.length <= VOLUME_PAGE_MAX && names.every((name) => name !== "" && name.length <= NAME_LENGTH_MAX)) return;
-  throw new SwarmError(
-    "InvalidArgument",
-    `a call can name at most ${VOLUME_PAGE_MAX} volumes, each with 1 to ${NAME_LENGTH_MAX} characters`,
-  );
+  throw invalid(`a call can name at most ${VOLUME_PAGE_MAX} volumes, each with 1 to ${NAME_LENGTH_MAX} characters`);
 }

@@ -1,7 +1,7 @@
 // Answers history queries from the segments. Each reader holds its own state, so the number of readers is limited.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
@@ -161,8 +161,7 @@ export class Reader implements History {
       gap === undefined
         ? ""
         : `, but has a gap between ${printTimestamp(gap.fromMs)} and ${printEarliestTimestamp(gap.toMs)}`;
-    return new SwarmError(
-      "FailedPrecondition",
+    return preconditionError(
       `this manager's history reaches back to ${printEarliestTimestamp(fromMs)}${but}; specify a later time`,
     );
   }

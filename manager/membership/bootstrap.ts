@@ -2,7 +2,7 @@
 // writes both, so creation is atomic.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Cluster, ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../../proto/gen/specs.ts";
@@ -74,7 +74,7 @@ export async function bootstrap(
   };
   await store.update((tx) => {
     if (tx.clusters.all().length > 0)
-      throw new SwarmError("FailedPrecondition", "this node's state already holds a cluster; leave it first");
+      throw preconditionError("this node's state already holds a cluster; leave it first");
     // These defaults are stored explicitly, because their absence marks a cluster created before 0.3.0.
     const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
     const networkIsolation = storedIsolation(spec.networkIsolation, tx.allows(NETWORK_ISOLATION));

@@ -3,7 +3,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../../proto/gen/raft.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -62,18 +62,14 @@ async function join(
   checkAddr(request.addr);
   const { level, version } = releaseInfoOrFirst(request.program);
   const { needsLevel } = store;
-  if (level < needsLevel) throw new SwarmError("FailedPrecondition", tooOldMessage({ needsLevel, version }));
+  if (level < needsLevel) throw preconditionError(tooOldMessage({ needsLevel, version }));
   if (level < RESTORE_HOLD.level && restoreHoldOf(store.view()) !== undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `a restore is on hold, which a manager running ${version} does not support: upgrade this node, or run ${APPLY_COMMAND} first`,
     );
   const node = nodeOf(store, nodeId);
   if (node.spec.role !== NodeRole.MANAGER || node.role !== NodeRole.MANAGER)
-    throw new SwarmError(
-      "FailedPrecondition",
-      `node ${nodeId} has the worker role; promote it with \`tsswarm node promote\``,
-    );
+    throw preconditionError(`node ${nodeId} has the worker role; promote it with \`tsswarm node promote\``);
   if (joining.has(nodeId)) throw new SwarmError("Unavailable", `node ${nodeId} is already joining; wait or try again`);
   joining.add(nodeId);
   try {
@@ -86,7 +82,7 @@ async function join(
     if (request.raftId !== 0)
       throw new SwarmError("PermissionDenied", `this member of node ${nodeId} was removed from the Raft group`);
     if (before === undefined && log.members().length >= MEMBERS_MAX)
-      throw new SwarmError("FailedPrecondition", `the cluster already has the maximum of ${MEMBERS_MAX} managers`);
+      throw preconditionError(`the cluster already has the maximum of ${MEMBERS_MAX} managers`);
     try {
       await probe(request.addr, signal);
     } catch (error) {
@@ -121,7 +117,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
     const node = nodeOf({ view: () => tx }, nodeId);
     if (node.spec.role === NodeRole.WORKER) return;
     const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: managerMembers(log.members()) });
-    if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
+    if (problem !== undefined) throw preconditionError(problem);
     tx.nodes.update({ ...node, spec: { ...node.spec, role: NodeRole.WORKER } });
   });
   logger.info("a manager is leaving", { node: nodeId });
@@ -160,10 +156,7 @@ function nodeOf(
 
 function checkAddr(addr: string): void {
   if (!ADDR.test(addr))
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid manager address ${JSON.stringify(addr.slice(0, 80))}: expected host:port`,
-    );
+    throw invalid(`invalid manager address ${JSON.stringify(addr.slice(0, 80))}: expected host:port`);
 }
 
 function responseOf({ log, store }: MembershipOptions, raftId: number): RaftJoinResponse {

@@ -3,7 +3,7 @@
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { type RaftJoinResponse, RaftMembershipService } from "../../proto/gen/raft.ts";
@@ -30,7 +30,7 @@ const RETRY_MAX_MS = 3_000;
 /** Throws Unavailable if no manager accepts the request in time. A permanent rejection is thrown immediately. */
 export async function requestJoin(options: RequestJoinOptions, signal: AbortSignal): Promise<RaftJoinResponse> {
   const { clock, logger, managers, random } = options;
-  if (managers.length === 0) throw new SwarmError("InvalidArgument", "no manager address to join");
+  if (managers.length === 0) throw invalid("no manager address to join");
   const untilMs = clock.monotonicMs() + JOIN_TIMEOUT_MS;
   const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
   for (;;) {

@@ -2,7 +2,7 @@
 // function returns open storage with nothing running on it.
 
 import { join } from "node:path";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { GroupManagerOptions, JoinGroupRequest } from "../types.ts";
 import type { BootstrapResult } from "./bootstrap.ts";
 import { createGroup } from "./initial-state.ts";
@@ -52,8 +52,7 @@ export async function createJoinStorage(
   const requested = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
   const { clusterId: joined, members, raftId } = await requestJoin(requested, signal);
   if (joined !== clusterId)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `managers ${managers.join(", ")} belong to cluster ${joined}, but this node belongs to cluster ${clusterId}`,
     );
   const storage = await RaftStorage.create(
@@ -67,8 +66,7 @@ export async function createJoinStorage(
 export async function openForcedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage> {
   const storage = await RaftStorage.open(storageOptions(options), signal);
   if (storage === undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `${join(options.stateDir, "manager")} has no Raft log: this node was not a manager, so it cannot force a new cluster`,
     );
   try {

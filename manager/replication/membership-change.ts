@@ -12,7 +12,7 @@ import {
   decodeConfChange,
 } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
 import type { Member, Membership } from "./membership.ts";
@@ -73,14 +73,10 @@ export class MembershipChanges {
     return this.#inTurn(signal, async () => {
       const view = this.#find(raftId);
       if (!view.isLearner) return;
-      if (!view.isCaughtUp)
-        throw new SwarmError("FailedPrecondition", `manager ${view.addr} has not caught up yet; try again later`);
+      if (!view.isCaughtUp) throw preconditionError(`manager ${view.addr} has not caught up yet; try again later`);
       // It would count toward the quorum immediately, and going from one manager to two would lose the quorum.
       if (!view.reachable)
-        throw new SwarmError(
-          "FailedPrecondition",
-          `manager ${view.addr} cannot be reached; start or reconnect it first`,
-        );
+        throw preconditionError(`manager ${view.addr} cannot be reached; start or reconnect it first`);
       await this.#change({ type: "addNode", member: memberOf(view) }, signal);
     });
   }
@@ -135,14 +131,10 @@ export class MembershipChanges {
   #checkQuorumWithout(gone: MemberView): void {
     const rest = this.#options.views().filter((view) => !view.isLearner && view.raftId !== gone.raftId);
     if (rest.length === 0)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `manager ${gone.addr} is the last one: removing it would destroy the cluster`,
-      );
+      throw preconditionError(`manager ${gone.addr} is the last one: removing it would destroy the cluster`);
     if (hasQuorum(rest)) return;
     const down = rest.filter((view) => !view.reachable);
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `without manager ${gone.addr} the others have no majority, because ${listAddresses(down)} cannot be reached; start or reconnect them first`,
     );
   }
@@ -198,8 +190,7 @@ export function readConfEntry(entry: Entry): {
 
 /** Builds the error for a committed entry that this version cannot read. */
 export function unreadableEntryError(entry: Entry, detail: string): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `entry ${entry.index} of the Raft log cannot be read: ${detail}; it may be from a newer version`,
   );
 }

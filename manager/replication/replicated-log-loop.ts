@@ -21,7 +21,7 @@ import {
 } from "raft-ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
 import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import { AppendLoop } from "./append-loop.ts";
 import { ApplyLoop } from "./apply-loop.ts";
@@ -309,8 +309,7 @@ export class ReplicatedLogLoop {
 
   #check(error: StepError | null, message: Message): void {
     if (error?.kind === "diverged") {
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `this manager's log conflicts with the other managers' logs: ${error.detail}; remove this manager from the cluster (\`tsswarm swarm leave --force\`) and join it again`,
       );
     }

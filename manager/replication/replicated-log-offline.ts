@@ -3,7 +3,7 @@
 
 import { ENTRY_CONF_CHANGE, type Entry, type HardState, type Index, RawNode, encodeConfChange } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
@@ -42,8 +42,7 @@ export async function forceNewCluster(
   const snapshot = await storage.loadSnapshot();
   const membership = membershipAtEnd(storage, snapshot?.meta.index ?? 0);
   if (membership.members.length === 0) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "this manager's log holds no cluster: it joined but has not received any state; restore a backup or use another manager",
     );
   }

@@ -6,7 +6,7 @@ import { AssertionError, assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { LogSnapshotMeta, LogStorage } from "./replicated-log-storage.ts";
 import type { IncomingSnapshot, Transport } from "./transport.ts";
@@ -137,8 +137,7 @@ export class Snapshots {
     const { storage, logger, step } = this.#options;
     const { message, membership, chunks } = incoming;
     const ref = message.snapshot;
-    if (message.type !== "snap" || ref === null)
-      throw new SwarmError("InvalidArgument", "a snapshot must come with a snap message");
+    if (message.type !== "snap" || ref === null) throw invalid("a snapshot must come with a snap message");
     if (this.#incoming !== undefined)
       throw new SwarmError("Unavailable", "another snapshot is being received; try again later");
     const meta: LogSnapshotMeta = { index: ref.index, term: ref.term, membership };

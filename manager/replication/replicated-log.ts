@@ -3,7 +3,7 @@
 
 import type { BasicStatus, Entry, Index, RaftId, Status, StepError, Term } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
@@ -217,10 +217,7 @@ export class ReplicatedLog implements Proposer {
     const self = this.#options.storage.meta.raftId;
     const successor = to ?? successorOf(this.#groupState(node.status()));
     if (successor === undefined) {
-      throw new SwarmError(
-        "FailedPrecondition",
-        "no other manager that could become leader is reachable; start or reconnect one first",
-      );
+      throw preconditionError("no other manager that could become leader is reachable; start or reconnect one first");
     }
     if (successor === self) return;
     const target = this.members().find((view) => view.raftId === successor);

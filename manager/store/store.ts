@@ -4,7 +4,7 @@
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
 import { type StoreChanges, StoreChange_Action } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -384,8 +384,7 @@ export class Store implements ReplayTarget {
 function checkBounds({ changeBytes, changeCount }: Transactions): void {
   const { transactionBytesMax, transactionChangesMax } = DEFAULTS;
   if (changeCount > transactionChangesMax || changeBytes > transactionBytesMax) {
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `a change of ${changeCount} objects and ${changeBytes} bytes is too large for one transaction (the limits are ${transactionChangesMax} and ${transactionBytesMax}); split it`,
     );
   }

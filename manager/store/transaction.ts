@@ -2,7 +2,7 @@
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Feature, FeatureFinder } from "../../proto/model/feature-finder.ts";
@@ -137,7 +137,7 @@ export class Transactions {
   #require(feature: Feature): void {
     if (this.#tables.needsLevel >= feature.level) return;
     const rejection = this.#levels.gate.rejection(feature);
-    if (rejection !== undefined) throw new SwarmError("FailedPrecondition", rejection);
+    if (rejection !== undefined) throw preconditionError(rejection);
     const [cluster] = this.#tables.rows.cluster.all();
     if (cluster !== undefined) this.tx.clusters.update({ ...cluster, needsLevel: feature.level });
   }

@@ -1,7 +1,7 @@
 // Compiles OCI device rules to an eBPF program for cgroup v2 (BPF_PROG_TYPE_CGROUP_DEVICE). See the kernel's
 // Documentation/bpf/standardization and include/uapi/linux/bpf.h. bpf-devices.ts loads the result.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import type { SpecDeviceRule } from "../container/runtime-spec.ts";
 
 /** The verifier accepts far more instructions, but a container with this many rules is a mistake. */
@@ -54,8 +54,7 @@ export function compileDeviceRules(rules: readonly SpecDeviceRule[]): Uint8Array
     ...[...rules].reverse().flatMap(ruleCode),
     ...verdict(0),
   ];
-  if (program.length > INSTRUCTIONS_MAX)
-    throw new SwarmError("InvalidArgument", `too many device rules for one container: ${rules.length}`);
+  if (program.length > INSTRUCTIONS_MAX) throw invalid(`too many device rules for one container: ${rules.length}`);
   const bytes = new DataView(new ArrayBuffer(program.length * 8));
   program.forEach(({ code, to, from = 0, offset = 0, value = 0 }, index) => {
     bytes.setUint8(index * 8, code);
@@ -112,5 +111,5 @@ function ruleCode(rule: SpecDeviceRule): readonly Instruction[] {
 function accessBit(letter: string): number {
   const bit = ACCESS_BITS[letter];
   if (bit !== undefined) return bit;
-  throw new SwarmError("InvalidArgument", `invalid device access ${JSON.stringify(letter)}: must be r, w or m`);
+  throw invalid(`invalid device access ${JSON.stringify(letter)}: must be r, w or m`);
 }

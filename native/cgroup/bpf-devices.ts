@@ -2,7 +2,7 @@
 
 import { closeSync, openSync } from "node:fs";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { compileDeviceRules } from "./bpf-device-program.ts";
 import { addressOf, check, errnoName, lastErrno, libc } from "../ffi.ts";
 import type { SpecDeviceRule } from "../container/runtime-spec.ts";
@@ -32,8 +32,7 @@ let declared: Syscall | undefined;
 function bpf(command: number, attributes: Buffer, referred: readonly Uint8Array[] = []): number {
   declared ??= libc<Syscall>("long syscall(long number, long command, void *attributes, long size)");
   const number = SYSCALL_BPF[process.arch];
-  if (number === undefined)
-    throw new SwarmError("FailedPrecondition", `device rules are not supported on ${process.arch}`);
+  if (number === undefined) throw preconditionError(`device rules are not supported on ${process.arch}`);
   const result = declared(number, command, attributes, attributes.length);
   assert(
     referred.every((data) => data.length > 0),

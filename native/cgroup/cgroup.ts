@@ -2,7 +2,7 @@
 // admin-guide/cgroup-v1 and admin-guide/cgroup-v2 in the kernel documentation).
 
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { attachDeviceFilter } from "./bpf-devices.ts";
 import { detectCgroups } from "./layout.ts";
 import type { CgroupDriver, CgroupLayout, DeviceFilter } from "./types.ts";
@@ -42,9 +42,6 @@ function checked(path: string): string {
   const parts = path.split("/").slice(1);
   const clean = path.startsWith("/") && parts.every((part) => part !== "" && part !== "." && part !== "..");
   if (!clean || path.includes("\0") || path.length > 1024)
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid cgroup path ${JSON.stringify(path.slice(0, 80))}: expected a path such as /tsswarm/web`,
-    );
+    throw invalid(`invalid cgroup path ${JSON.stringify(path.slice(0, 80))}: expected a path such as /tsswarm/web`);
   return path;
 }

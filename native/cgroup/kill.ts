@@ -2,7 +2,7 @@
 
 import { kill } from "node:process";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, preconditionError } from "../../proto/base/errors.ts";
 import type { Cgroup } from "./types.ts";
 
 /** Each round kills the processes that the previous one missed. The caller must freeze a process that forks faster. */
@@ -70,8 +70,5 @@ export async function waitFrozen(options: {
 /** Throws if the current process is in the cgroup, because it would kill itself. */
 export function rejectOwnCgroup(cgroup: Cgroup): void {
   if (cgroup.procs().includes(process.pid))
-    throw new SwarmError(
-      "FailedPrecondition",
-      `cgroup ${cgroup.path} contains this process; use a separate cgroup parent for containers`,
-    );
+    throw preconditionError(`cgroup ${cgroup.path} contains this process; use a separate cgroup parent for containers`);
 }

@@ -1,7 +1,7 @@
 // Detects the host's cgroup hierarchies from /proc/self/mountinfo (see proc_pid_mountinfo(5)).
 
 import { readFileSync } from "node:fs";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { CgroupLayout } from "./types.ts";
 
 /** The v1 mount options that are not controller names. */
@@ -39,8 +39,5 @@ export function parseCgroupMounts(mountinfo: string): CgroupLayout {
   if (rootType === "cgroup2") return { version: "v2", v1: new Map(), v2: ROOT };
   if (v1.size > 0) return { version: v2 === undefined ? "v1" : "hybrid", v1, v2 };
   if (v2 !== undefined) return { version: "v2", v1, v2 };
-  throw new SwarmError(
-    "FailedPrecondition",
-    "no cgroup hierarchy is mounted; mount one with: mount -t cgroup2 none /sys/fs/cgroup",
-  );
+  throw preconditionError("no cgroup hierarchy is mounted; mount one with: mount -t cgroup2 none /sys/fs/cgroup");
 }

@@ -1,6 +1,6 @@
 // Writes OCI resource limits to cgroup v1 files in the order that the kernel requires.
 
-import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
+import { type SwarmError, hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { readControl, readNumber, writeControl } from "./files.ts";
 import type { CgroupLayout } from "./types.ts";
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
@@ -19,8 +19,7 @@ export function checkV1({ cpu, pids, devices }: SpecResources, layout: CgroupLay
 }
 
 export function missingController(controller: string): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `cgroup controller ${controller} is not available on this host, so the limit cannot be enforced; ` +
       `enable it in the kernel (cgroup_enable=${controller}) or remove the limit`,
   );

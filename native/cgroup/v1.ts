@@ -4,7 +4,7 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, preconditionError } from "../../proto/base/errors.ts";
 import {
   childCgroups,
   cgroupTree,
@@ -169,10 +169,7 @@ class V1Cgroup implements Cgroup {
   #freezer(): string {
     const dir = this.#dirs.get("freezer");
     if (dir !== undefined) return dir;
-    throw new SwarmError(
-      "FailedPrecondition",
-      "pausing requires the freezer cgroup controller; mount it and try again",
-    );
+    throw preconditionError("pausing requires the freezer cgroup controller; mount it and try again");
   }
 }
 

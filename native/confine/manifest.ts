@@ -1,7 +1,7 @@
 // Walks directory trees in a confined process, so that the daemon's memory does not depend on their size. See
 // native/volume/manifest.h for the manifests.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { defaultVolumePath } from "../binaries.ts";
 import { startConfined } from "./confine.ts";
@@ -66,7 +66,7 @@ async function run({ args, consume, mounts }: Command, signal: AbortSignal): Pro
   const { code, stderr } = await exited;
   if (code === 0) return stderr;
   const reason = stderr === "" ? `tsswarm-volume ${args[0]} exited with status ${code}` : sanitizeLine(stderr);
-  throw new SwarmError("FailedPrecondition", `${mounts[0]?.source}: ${reason}`);
+  throw preconditionError(`${mounts[0]?.source}: ${reason}`);
 }
 
 function totalsOf(line: string): TreeTotals {

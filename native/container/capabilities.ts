@@ -1,7 +1,7 @@
 // Computes a container's capabilities as OCI names ("CAP_CHOWN") and maps them to the kernel's bit numbers.
 
 import { CAPABILITIES, DEFAULT_CAPABILITIES, capabilityName } from "../../proto/base/capabilities.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 
 export { DEFAULT_CAPABILITIES };
 
@@ -30,15 +30,14 @@ export function containerCapabilities({
 /** Returns a capability's bit number, such as 0 for CAP_CHOWN. Throws InvalidArgument for unknown names and "ALL". */
 export function capabilityBit(text: string): number {
   const bit = CAPABILITIES.indexOf(known(text));
-  if (bit < 0) throw new SwarmError("InvalidArgument", "ALL is not a single capability");
+  if (bit < 0) throw invalid("ALL is not a single capability");
   return bit;
 }
 
 function known(text: string): string {
   const name = capabilityName(text);
   if (name !== null) return name;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `unknown capability ${JSON.stringify(text.slice(0, 40))}: must be one of ALL, ${CAPABILITIES.join(", ")}`,
   );
 }

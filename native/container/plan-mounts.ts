@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import type { PlanWriter } from "./plan-records.ts";
 import type { SpecDevice, SpecMount } from "./runtime-spec.ts";
 
@@ -83,7 +83,7 @@ function parseOptions(mount: SpecMount): MountOptions {
 /** Converts OCI's rootfsPropagation to the value of PLAN_ROOT_PROPAGATION. */
 export function rootPropagation(name: string): number {
   const flag = PROPAGATION[name];
-  if (flag === undefined) throw new SwarmError("InvalidArgument", `unknown mount propagation "${name}"`);
+  if (flag === undefined) throw invalid(`unknown mount propagation "${name}"`);
   return flag | (name.startsWith("r") ? MS_REC : 0);
 }
 
@@ -92,7 +92,7 @@ export function addMounts(plan: PlanWriter, mounts: readonly SpecMount[], device
   let dev = false;
   for (const mount of mounts) {
     if (!mount.destination.startsWith("/")) {
-      throw new SwarmError("InvalidArgument", `mount destination "${mount.destination}" is not an absolute path`);
+      throw invalid(`mount destination "${mount.destination}" is not an absolute path`);
     }
     const options = parseOptions(mount);
     if (mount.type === "borrowed") plan.add("BORROW", mount.source ?? "", mount.destination);
@@ -110,17 +110,11 @@ export function addMounts(plan: PlanWriter, mounts: readonly SpecMount[], device
 
 function addBind(plan: PlanWriter, mount: SpecMount, options: MountOptions): void {
   if (mount.source === undefined || !mount.source.startsWith("/")) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `the bind mount on ${mount.destination} needs a source with an absolute path`,
-    );
+    throw invalid(`the bind mount on ${mount.destination} needs a source with an absolute path`);
   }
   const unknown = options.data.filter((option) => !option.startsWith(SUBPATH));
   if (unknown.length > 0) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `the bind mount on ${mount.destination} has unknown options: ${unknown.join(", ")}`,
-    );
+    throw invalid(`the bind mount on ${mount.destination} has unknown options: ${unknown.join(", ")}`);
   }
   // See bind_scope in native/shim/mounts.h.
   const scope = !options.recursive ? 0 : mount.options?.includes("top-ro") === true ? 2 : 1;

@@ -1,6 +1,6 @@
 // Encodes the records of a shim plan. The opcodes must match native/common/plan.h, which a test checks.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 
 export const PLAN_OP = {
   NAMESPACES: 1,
@@ -63,10 +63,7 @@ export class PlanWriter {
     const text = fields.map(String);
     for (const field of text) {
       if (field.includes("\0")) {
-        throw new SwarmError(
-          "InvalidArgument",
-          `${op.toLowerCase()} ${JSON.stringify(field.slice(0, 80))} contains a NUL byte`,
-        );
+        throw invalid(`${op.toLowerCase()} ${JSON.stringify(field.slice(0, 80))} contains a NUL byte`);
       }
     }
     return this.bytes(op, Buffer.from(text.map((field) => `${field}\0`).join("")));

@@ -1,6 +1,6 @@
 // Compiles an OCI runtime spec to a plan, the list of steps that the shim executes. The shim makes no decisions itself.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { capabilityBit } from "./capabilities.ts";
 import type { Cgroup } from "../cgroup/types.ts";
 import { jsonFields } from "./log-attrs.ts";
@@ -84,11 +84,10 @@ function addShimSettings(plan: PlanWriter, options: PlanOptions): void {
     if (type === "user") continue;
     if (path === undefined || path === "") flags |= CLONE[type];
     else if (type === "mount") {
-      throw new SwarmError("InvalidArgument", `a container cannot join the ${type} namespace ${path}`);
+      throw invalid(`a container cannot join the ${type} namespace ${path}`);
     } else plan.add("NAMESPACE_PATH", CLONE[type], path);
   }
-  if ((flags & CLONE.mount) === 0)
-    throw new SwarmError("InvalidArgument", "a container requires its own mount namespace");
+  if ((flags & CLONE.mount) === 0) throw invalid("a container requires its own mount namespace");
   plan.add("NAMESPACES", flags);
   const { cgroup, log } = options;
   if (cgroup.v2Dir !== undefined) plan.add("CGROUP_DIR", cgroup.v2Dir);
@@ -135,7 +134,7 @@ function addMarkerFiles(plan: PlanWriter, mounts: readonly SpecMount[]): void {
 function addSysctl(plan: PlanWriter, name: string, value: string): void {
   const path = name.includes("/") ? name : name.replaceAll(".", "/");
   if (!/^[a-z0-9]+(?:\/[\w.*-]+)+$/i.test(path) || path.split("/").includes("..")) {
-    throw new SwarmError("InvalidArgument", `invalid sysctl name "${name}"`);
+    throw invalid(`invalid sysctl name "${name}"`);
   }
   plan.add("SYSCTL", path, value);
 }
@@ -169,7 +168,7 @@ const UNLIMITED = 0xffff_ffff_ffff_ffffn;
 function addProcess(plan: PlanWriter, process: SpecProcess, filter: Uint8Array | undefined): void {
   for (const { type, soft, hard } of process.rlimits ?? []) {
     const number = RLIMITS.indexOf(type.replace(/^RLIMIT_/, ""));
-    if (number < 0) throw new SwarmError("InvalidArgument", `unknown resource limit "${type}"`);
+    if (number < 0) throw invalid(`unknown resource limit "${type}"`);
     plan.add("RLIMIT", number, limit(soft), limit(hard));
   }
   plan.add("OOM_SCORE", process.oomScoreAdj ?? 0);

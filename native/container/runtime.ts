@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../proto/base/errors.ts";
 import type { Cgroup, CgroupDriver } from "../cgroup/types.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { readExitFile } from "./exit-file.ts";
@@ -152,11 +152,11 @@ export interface ContainerPaths extends OverlayDirs {
 
 function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir" | "runDir">): ContainerPaths {
   if (!/^[0-9a-f]{64}$/.test(id)) {
-    throw new SwarmError("InvalidArgument", `invalid container ID "${id.slice(0, 80)}": must be 64 hexadecimal digits`);
+    throw invalid(`invalid container ID "${id.slice(0, 80)}": must be 64 hexadecimal digits`);
   }
   const socketPath = join(runDir, id.slice(0, 12));
   if (Buffer.byteLength(socketPath) > SOCKET_PATH_MAX) {
-    throw new SwarmError("InvalidArgument", `directory path ${runDir} is too long for Unix sockets; use a shorter one`);
+    throw invalid(`directory path ${runDir} is too long for Unix sockets; use a shorter one`);
   }
   return {
     bundleDir: join(dir, "bundle"),

@@ -5,7 +5,7 @@
 import { Readable } from "node:stream";
 
 import { abortable } from "../../proto/base/abort.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { FRAME, FRAME_STDIN_MAX, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 import type { ExecSession } from "../types.ts";
@@ -111,7 +111,7 @@ class ShimSession implements ExecSession {
   }
 
   async #send(data: Uint8Array): Promise<void> {
-    if (!this.#stdin) throw new SwarmError("FailedPrecondition", "standard input is not open");
+    if (!this.#stdin) throw preconditionError("standard input is not open");
     for (let from = 0; from < data.length; from += FRAME_STDIN_MAX) {
       if (this.#connection.closed) throw disconnectedError();
       this.#taken = Promise.withResolvers();

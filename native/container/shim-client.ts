@@ -2,7 +2,7 @@
 // order.
 
 import { abortable } from "../../proto/base/abort.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { FRAME, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 
@@ -68,7 +68,7 @@ export class ShimClient {
     payload.writeUInt32LE(signalNumber);
     const errno = (await this.#request(FRAME.KILL, payload, signal)).payload.readUInt32LE(0);
     if (errno !== 0 && errno !== ESRCH) {
-      throw new SwarmError("InvalidArgument", `cannot send signal ${signalNumber} (errno ${errno})`);
+      throw invalid(`cannot send signal ${signalNumber} (errno ${errno})`);
     }
     return errno === 0;
   }

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { execCgroupDir } from "../cgroup/exec.ts";
 import type { Cgroup } from "../cgroup/types.ts";
 import type { ThawControl } from "../cgroup/types.ts";
@@ -98,10 +98,7 @@ export class ShimContainer implements Container {
 
   async exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
     if (this.isPaused()) {
-      throw new SwarmError(
-        "FailedPrecondition",
-        `container ${this.id} is paused; unpause it before running commands in it`,
-      );
+      throw preconditionError(`container ${this.id} is paused; unpause it before running commands in it`);
     }
     const { clock, socketPath } = this.#options;
     const open = { type: FRAME.EXEC, payload: compileExecPlan(options, execCgroupDir(this.#options.cgroup, this.pid)) };

@@ -4,7 +4,7 @@
 
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../proto/base/errors.ts";
 import type { IdMap } from "../container/id-map.ts";
 import { openEntry, listNames, pathIn } from "../tar/entry-handle.ts";
 import { cleanPath } from "../tar/layer-applier.ts";
@@ -78,8 +78,7 @@ export class Extractor implements TarSink, Disposable {
     using old = openEntry(current.dir.fd, name);
     if (old !== undefined && this.#options.keepsKinds && old.stat.isDirectory() !== (entry.kind === "directory")) {
       const [was, comes] = old.stat.isDirectory() ? ["", "non-"] : ["non-", ""];
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `cannot overwrite ${was}directory ${quoteName(`/${parts.join("/")}`)} with ${comes}directory ${quoteName(entry.path)}`,
       );
     }
@@ -209,9 +208,9 @@ function remove(dir: DirFd, name: string, depth = 0): void {
 }
 
 function mountPointError(name: string): SwarmError {
-  return new SwarmError("InvalidArgument", `cannot replace ${quoteName(name)}: it is a mount point`);
+  return invalid(`cannot replace ${quoteName(name)}: it is a mount point`);
 }
 
 function invalidEntry({ path }: Pick<TarEntry, "path">, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `archive entry ${quoteName(path)} ${why}`);
+  return invalid(`archive entry ${quoteName(path)} ${why}`);
 }

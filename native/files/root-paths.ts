@@ -1,7 +1,7 @@
 // Resolves paths inside a container's root, so that neither symlinks nor ".." can escape it. Paths are byte strings.
 // Blocks, so use it only in a Worker.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { openEntry } from "../tar/entry-handle.ts";
 import { cleanPath } from "../tar/layer-applier.ts";
 import { close, type DirFd, openInRoot, openRoot, readLink } from "../tar/layer-syscalls.ts";
@@ -52,7 +52,7 @@ export function requireDirectory(root: DirFd, parts: readonly string[]): DirHand
   const fd = openInRoot(root, path);
   if (typeof fd !== "string") return dirHandle(fd);
   if (fd === "ENOENT") throw missing(path);
-  throw fd === "ELOOP" ? looping(path) : new SwarmError("InvalidArgument", `${quoteName(path)} is not a directory`);
+  throw fd === "ELOOP" ? looping(path) : invalid(`${quoteName(path)} is not a directory`);
 }
 
 /**
@@ -110,5 +110,5 @@ function missing(path: string): SwarmError {
 }
 
 function looping(path: string): SwarmError {
-  return new SwarmError("InvalidArgument", `too many links in ${quoteName(path)}`);
+  return invalid(`too many links in ${quoteName(path)}`);
 }

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 
 /** Make one call at a time. */
 export class PasswordThread {
@@ -16,7 +16,7 @@ export class PasswordThread {
     });
     this.#worker.postMessage([new Uint8Array(password), hash]);
     const [result] = (await once(this.#worker, "message")) as [boolean | string];
-    if (typeof result === "string") throw new SwarmError("FailedPrecondition", result);
+    if (typeof result === "string") throw preconditionError(result);
     return result;
   }
 

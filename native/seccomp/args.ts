@@ -1,6 +1,6 @@
 // Compiles conditions on system call arguments. Arguments are 64-bit and BPF is 32-bit, so each is compared in halves.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { never } from "../../proto/base/assert.ts";
 import {
   AND,
@@ -37,10 +37,7 @@ function before(rest: Block, arg: SeccompArg): Block {
 /** Falls through on a match, and otherwise skips the `miss` instructions that follow. */
 function comparison(arg: SeccompArg, miss: number): Block {
   if (!Number.isInteger(arg.index) || arg.index < 0 || arg.index >= ARGS)
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid system call argument index ${arg.index}: must be 0 to ${ARGS - 1}`,
-    );
+    throw invalid(`invalid system call argument index ${arg.index}: must be 0 to ${ARGS - 1}`);
   const low = load(ARGS_OFFSET + 8 * arg.index);
   const high = load(ARGS_OFFSET + 8 * arg.index + 4);
   const value = halves(arg.value);
@@ -89,6 +86,6 @@ function comparison(arg: SeccompArg, miss: number): Block {
 /** Splits a safe integer into two unsigned 32-bit halves. */
 function halves(value: number): { readonly low: number; readonly high: number } {
   if (!Number.isSafeInteger(value) || value < 0)
-    throw new SwarmError("InvalidArgument", `${value} in a seccomp rule is not a whole number from 0 to 2^53 - 1`);
+    throw invalid(`${value} in a seccomp rule is not a whole number from 0 to 2^53 - 1`);
   return { low: value % 2 ** 32, high: Math.floor(value / 2 ** 32) };
 }

@@ -2,7 +2,7 @@
 // architectures, kernel versions or capabilities.
 
 import { release } from "node:os";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { errorText, invalid } from "../../proto/base/errors.ts";
 import type { SeccompAction, SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 import { ACTIONS } from "./actions.ts";
 import { syscallTables } from "./syscalls.ts";
@@ -123,5 +123,5 @@ function parse(json: string): unknown {
 }
 
 function failProfile(why: string): never {
-  throw new SwarmError("InvalidArgument", `invalid seccomp profile: ${why}`);
+  throw invalid(`invalid seccomp profile: ${why}`);
 }

@@ -2,7 +2,7 @@
 // argument comparisons at the leaves. Blocks are self-contained and built back to front, so every jump is forward and
 // has a known length.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import {
   ARCH_OFFSET,
   type Block,
@@ -41,7 +41,7 @@ interface Leaf {
 /** Returns the encoded program for an architecture. Throws InvalidArgument. */
 export function assemble(profile: SpecSeccomp, arch: string): Uint8Array {
   const tables = syscallTables(arch);
-  if (tables.length === 0) throw new SwarmError("InvalidArgument", `seccomp is not supported on ${arch}`);
+  if (tables.length === 0) throw invalid(`seccomp is not supported on ${arch}`);
   const wanted = tables.filter((table) => profile.architectures?.includes(table.architecture) ?? true);
   const program = wanted.reduceRight<Block>((rest, table) => {
     const own = [load(NUMBER_OFFSET), ...x32Guard(table), ...search(leaves(profile, table))];
@@ -50,8 +50,7 @@ export function assemble(profile: SpecSeccomp, arch: string): Uint8Array {
   }, verdict(KILL_PROCESS));
   const whole = [load(ARCH_OFFSET), ...program];
   if (whole.length > INSTRUCTIONS_MAX)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `the seccomp profile needs ${whole.length} instructions but the kernel allows ${INSTRUCTIONS_MAX}; use fewer rules`,
     );
   return encode(whole);

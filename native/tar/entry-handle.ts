@@ -3,7 +3,7 @@
 // Worker.
 
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readdirSync } from "node:fs";
-import { SwarmError, hasErrno } from "../../proto/base/errors.ts";
+import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { type DirFd, O_PATH } from "./layer-syscalls.ts";
 
 /** One descriptor is open per level. */
@@ -40,8 +40,7 @@ export function openEntry(dir: DirFd, name: string): EntryHandle | undefined {
 
 /** Returns the names in sorted order. `depth` is the number of directories above `dir` in this walk. */
 export function listNames(dir: DirFd, depth: number): readonly string[] {
-  if (depth > DEPTH_MAX)
-    throw new SwarmError("FailedPrecondition", `directories are nested more than ${DEPTH_MAX} levels deep`);
+  if (depth > DEPTH_MAX) throw preconditionError(`directories are nested more than ${DEPTH_MAX} levels deep`);
   return readdirSync(`/proc/self/fd/${dir}`, { encoding: "latin1" }).sort();
 }
 

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { pipeline, Readable } from "node:stream";
-import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, invalid } from "../../proto/base/errors.ts";
 
 export type ExternalCompression = "bzip2" | "xz";
 
@@ -47,8 +47,7 @@ export async function* decompressExternally(
     const [code] = await closed;
     if (sourceError !== undefined) throw sourceError;
     if (code !== 0)
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `corrupt or truncated ${compression} data in archive: ${stderrText.trim() || `${compression} exited with code ${code}`}`,
       );
   } finally {

@@ -4,7 +4,7 @@
 
 import { ftruncateSync, writeSync } from "node:fs";
 import { defined } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import {
   close,
   createFile,
@@ -229,7 +229,7 @@ export class LayerApplier implements TarSink {
   /** A whiteout hides only lower layers. This layer's own entry stays, whichever comes first in the archive. */
   #whiteout(above: readonly string[], name: string): void {
     if (name === "" || name === "." || name === "..") {
-      throw new SwarmError("InvalidArgument", `invalid whiteout in layer: ${quoteName(name)} is not a file name`);
+      throw invalid(`invalid whiteout in layer: ${quoteName(name)} is not a file name`);
     }
     const dir = this.#directory(above);
     const existing = openChild(dir, name);
@@ -267,10 +267,7 @@ export class LayerApplier implements TarSink {
     let dir = openInRoot(this.#root, path);
     if (dir === "ENOENT" || dir === "ENOTDIR") dir = this.#makeMissing(parts, options);
     if (typeof dir === "string") {
-      throw new SwarmError(
-        "InvalidArgument",
-        `invalid layer: parent path ${quoteName(path)} is not a directory (${dir})`,
-      );
+      throw invalid(`invalid layer: parent path ${quoteName(path)} is not a directory (${dir})`);
     }
     if (this.#open.size >= OPEN_DIRECTORIES_MAX) {
       for (const [oldPath, old] of this.#open) {
@@ -319,8 +316,7 @@ export class LayerApplier implements TarSink {
 /** Marks a directory opaque, so that overlayfs hides its contents in lower layers. */
 function setOpaque(dir: DirFd, name: string): void {
   if (setXattr(dir, { name, attribute: OPAQUE_ATTRIBUTE, value: Buffer.from("y") }) === "set") return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     "the image store's file system does not support trusted extended attributes, which overlayfs needs; use ext4 or xfs",
   );
 }
@@ -337,5 +333,5 @@ export function cleanPath(path: string): string[] {
 }
 
 function invalidEntry(entry: TarEntry, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `layer entry ${quoteName(entry.path)} ${why}`);
+  return invalid(`layer entry ${quoteName(entry.path)} ${why}`);
 }

@@ -3,7 +3,7 @@
 
 import { constants as fileConstants, lstatSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { invalid } from "../../proto/base/errors.ts";
 import { check, errnoError, lastErrno, libc } from "../ffi.ts";
 import { quoteName } from "./tar-entry.ts";
 
@@ -223,7 +223,7 @@ const DEPTH_MAX = 500;
 /** Removes `name` recursively and returns whether it existed. */
 export function removeAll(dir: DirFd, name: string, depth = 0): boolean {
   if (depth > DEPTH_MAX) {
-    throw new SwarmError("InvalidArgument", `layer has directories nested more than ${DEPTH_MAX} levels deep`);
+    throw invalid(`layer has directories nested more than ${DEPTH_MAX} levels deep`);
   }
   const gone = attempt(unlinkat(dir, bytes(name), 0), ["ENOENT", "EISDIR"], () => `cannot remove ${quoteName(name)}`);
   if (gone !== "EISDIR") return gone !== "ENOENT";

@@ -6,7 +6,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { parentPort } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
-import { SwarmError, errnoOf, errorData, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorData, errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import { decompress, CHUNK_BYTES } from "./compression.ts";
 import { collectChunks } from "./chunk-gc.ts";
 import { LayerApplier } from "./layer-applier.ts";
@@ -64,8 +64,7 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
       if (cancelled.has(id)) throw new SwarmError("Cancelled", "layer unpacking was cancelled");
       plainBytes += chunk.length;
       if (plainBytes > request.plainBytesMax) {
-        throw new SwarmError(
-          "InvalidArgument",
+        throw invalid(
           `layer of ${request.length} bytes expands to more than ${request.plainBytesMax} bytes: possible decompression bomb`,
         );
       }
@@ -77,10 +76,7 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
     applier.finish();
     const diffId = `sha256:${hash.digest("hex")}`;
     if (request.diffId !== undefined && diffId !== request.diffId) {
-      throw new SwarmError(
-        "InvalidArgument",
-        `digest mismatch for layer ${request.diffId} (got ${diffId}): the archive is corrupt`,
-      );
+      throw invalid(`digest mismatch for layer ${request.diffId} (got ${diffId}): the archive is corrupt`);
     }
     return { diffId, fileBytes: applier.fileBytes, entries: reader.entries };
   } finally {

@@ -1,7 +1,7 @@
 // The types and limits of the tar reader. Names are byte strings, which are JavaScript strings with one character per
 // byte (latin1), because Linux file names need not be UTF-8.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 
 export type TarKind = "file" | "directory" | "symlink" | "hardlink" | "character" | "block" | "fifo";
 
@@ -64,7 +64,7 @@ export function padded(bytes: number): number {
 }
 
 export function tarError(offset: number, what: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid tar archive at byte ${offset}: ${what}`);
+  return invalid(`invalid tar archive at byte ${offset}: ${what}`);
 }
 
 export function tarTooLarge(offset: number, what: string): SwarmError {

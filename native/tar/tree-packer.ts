@@ -2,7 +2,7 @@
 // files are skipped, and each file is packed at the size it had when it was opened. Blocks, so use it only in a Worker.
 
 import { type BigIntStats, closeSync, openSync, readSync } from "node:fs";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
 import { memberHeader, TAR_END, type TarMember } from "../../proto/base/tar-blocks.ts";
 import { deviceNumbers } from "../device-numbers.ts";
 import { type EntryHandle, isWhiteoutStat, openEntry, listNames } from "./entry-handle.ts";
@@ -79,8 +79,7 @@ export class TreePacker {
     }
     const xattrs = xattrsOf(dir, name);
     if (isLayer && REDIRECT_XATTRS.some((attribute) => xattrs.has(attribute)))
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `cannot add ${quoteName(path)} to a layer: it was written by overlayfs with metacopy or redirect_dir enabled; ` +
           "export the container instead",
       );

@@ -1,7 +1,7 @@
 // Finds frame boundaries in zstd data (RFC 8878, section 3.1). Some tools write many frames to make a layer seekable,
 // and Node's decompressor stops at the end of a frame unless the input chunk ends there too.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../proto/base/errors.ts";
 
 const MAGIC = 0xfd2fb528;
 /** The magic number of a skippable frame. The last hex digit can be any value. */
@@ -26,7 +26,7 @@ export async function* zstdFrames(source: AsyncIterable<Uint8Array>): AsyncGener
 }
 
 function damaged(why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `corrupt or truncated zstd data in archive: ${why}`);
+  return invalid(`corrupt or truncated zstd data in archive: ${why}`);
 }
 
 /** A state machine over frame fields. Invariant: the current field has at least one byte left. */

@@ -1,7 +1,7 @@
 // Parses the comma-separated KEY=VALUE fields of --mount and --publish. A field that contains a comma is enclosed in
 // double quotes, and a quote inside it is doubled.
 
-import { SwarmError } from "./errors.ts";
+import { invalid } from "./errors.ts";
 
 export interface CsvField {
   readonly key: string;
@@ -20,8 +20,7 @@ export function parseCsvFields(text: string): readonly CsvField[] {
     const at = FIELD.lastIndex;
     const match = FIELD.exec(text);
     if (match === null)
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `invalid value ${JSON.stringify(text)}: misplaced double quote in ${text.slice(at)}: quote the whole field, as in "source=a,b", and double any quote inside it`,
       );
     const [, quoted, plain = ""] = match;

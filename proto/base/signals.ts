@@ -1,6 +1,6 @@
 // Converts between signal names and the numbers that Linux uses, also in a CLI on another system.
 
-import { SwarmError } from "./errors.ts";
+import { invalid } from "./errors.ts";
 
 /** In order, starting at 1. A number is displayed with its last name. */
 const LINUX =
@@ -33,8 +33,7 @@ export function signalNumber(text: string): number | undefined {
 export function parseSignal(text: string): number {
   const number = signalNumber(text);
   if (number !== undefined) return number;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `invalid signal ${JSON.stringify(text.slice(0, 40))}: use a name such as SIGTERM or TERM, or a number from 1 to ${LARGEST}`,
   );
 }

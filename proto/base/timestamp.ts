@@ -1,7 +1,7 @@
 // Parses and formats timestamps: Docker's forms (RFC 3339, Unix seconds, relative durations) and times of day. Local
 // time follows the process's TZ.
 
-import { SwarmError, unlessInvalid } from "./errors.ts";
+import { invalid, unlessInvalid } from "./errors.ts";
 import { parseDuration } from "./units.ts";
 
 const MINUTE_MS = 60_000;
@@ -18,8 +18,7 @@ export function parseTimestamp(
   const words = text.trim();
   const atMs = absolute(words) ?? onNamedDay(words, nowMs) ?? mostRecentTimeOfDay(words, nowMs) ?? ago(words, nowMs);
   if (atMs !== undefined && !Number.isNaN(new Date(atMs).getTime())) return atMs;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `invalid value for "${name}": ${text}: it must be a timestamp (2026-01-02T13:23:37Z), a duration (42m, 3d) or a time of day (03:12, "yesterday 14:00")`,
   );
 }

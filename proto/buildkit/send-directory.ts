@@ -1,6 +1,6 @@
 // The sending side of a directory transfer: lists the entries, then sends the files that the receiver requests.
 
-import { SwarmError } from "../base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../base/errors.ts";
 import { Packet, PacketType, type Stat } from "../gen/buildkit.ts";
 import type { Messages } from "./messages.ts";
 
@@ -30,9 +30,9 @@ export async function sendDirectory(
 async function serve(call: Messages<Packet, Packet>, readers: readonly OfferedEntry["read"][]): Promise<void> {
   for await (const { type, index, data: why } of call) {
     if (type === PacketType.FINISH) return call.send(Packet.create({ type }));
-    if (type === PacketType.ERROR) throw new SwarmError("FailedPrecondition", Buffer.from(why).toString());
+    if (type === PacketType.ERROR) throw preconditionError(Buffer.from(why).toString());
     const read = readers[index];
-    if (read === undefined) throw new SwarmError("InvalidArgument", `requested entry ${index} is not a file`);
+    if (read === undefined) throw invalid(`requested entry ${index} is not a file`);
     const last = Packet.create({ type: PacketType.DATA, index });
     for await (const data of read()) if (data.length > 0) await call.send({ ...last, data });
     await call.send(last);

@@ -1,6 +1,6 @@
 // The field table for the settings of a service's mode, including a job's schedule. table.ts explains the columns.
 
-import { SwarmError } from "../base/errors.ts";
+import { type SwarmError, preconditionError } from "../base/errors.ts";
 import { CronSchedule, type GlobalJob, type GlobalService, ReplicatedJob, ReplicatedService } from "../gen/specs.ts";
 import type { NormalizedServiceSpec } from "../model/objects.ts";
 import { isJob, scheduleOf } from "../model/service/mode.ts";
@@ -89,7 +89,7 @@ export const SCHEDULE: Section<CronSchedule, typeof SCHEDULE_ROWS> = {
     const before = scheduleOf(spec);
     if (change.expression === undefined && before === undefined) {
       const fix = `set one with ${name.startsWith("--") ? "--schedule" : "the key schedule"}`;
-      throw new SwarmError("FailedPrecondition", `${name} can only be used with a schedule: ${fix}`);
+      throw preconditionError(`${name} can only be used with a schedule: ${fix}`);
     }
     if (!isJob(spec)) throw wrongMode(name, "replicated-job or global-job");
     const schedule = { ...(before ?? CronSchedule.create()), ...change };
@@ -102,5 +102,5 @@ function withSettings(spec: NormalizedServiceSpec, change: Partial<ModeSettings>
 }
 
 function wrongMode(name: string, modes: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `${name.replace(/^--/, "")} can only be used with ${modes} mode`);
+  return preconditionError(`${name.replace(/^--/, "")} can only be used with ${modes} mode`);
 }

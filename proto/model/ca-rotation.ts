@@ -1,7 +1,7 @@
 // The rules of a root CA rotation that the leader, the CLI and the Docker API share: what each phase asks of a node, and
 // whether the node has done it.
 
-import { SwarmError } from "../base/errors.ts";
+import { preconditionError } from "../base/errors.ts";
 import {
   type NodeCertificate,
   type NodeTrust,
@@ -88,8 +88,5 @@ export function checkRotationAccepted(
   if (after.rotation !== undefined || before.rotation !== undefined || after.caDigest !== before.caDigest) return;
   const body = (pem: string): string => /BEGIN CERTIFICATE-----([^-]*)/.exec(pem)?.[1]?.replaceAll(/\s/g, "") ?? "";
   if (caCertPem !== "" && body(caCertPem) === body(Buffer.from(after.caCertPem).toString())) return;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `${CA_ROTATION.what} needs every node upgraded: upgrade the managers first`,
-  );
+  throw preconditionError(`${CA_ROTATION.what} needs every node upgraded: upgrade the managers first`);
 }

@@ -2,7 +2,7 @@
 // unless its table entry evaluates the values together, as for labels. Each object type has a table of its keys, and
 // other keys are rejected.
 
-import { SwarmError } from "../base/errors.ts";
+import { type SwarmError, invalid } from "../base/errors.ts";
 import { matchingTexts } from "../base/go-pattern.ts";
 import type { Filter } from "../gen/control.ts";
 
@@ -27,12 +27,12 @@ const SHOWN_LENGTH_MAX = 80;
  */
 export function compileFilters<T>(filters: readonly Filter[], table: FilterTable<T>): Predicate<T> {
   if (filters.length > FILTERS_MAX)
-    throw new SwarmError("InvalidArgument", `too many filters: got ${filters.length}, the limit is ${FILTERS_MAX}`);
+    throw invalid(`too many filters: got ${filters.length}, the limit is ${FILTERS_MAX}`);
   const tests = filters.map(({ key, values }): Predicate<T> => {
     const test = Object.hasOwn(table, key) ? table[key] : undefined;
     if (test === undefined) throw invalidFilter(key, `valid filters are ${Object.keys(table).join(", ")}`);
     if (values.length > VALUES_MAX || values.some((value) => value.length > VALUE_LENGTH_MAX))
-      throw new SwarmError("InvalidArgument", `filter '${key}' has too many values, or a value that is too long`);
+      throw invalid(`filter '${key}' has too many values, or a value that is too long`);
     if ("together" in test) return test.together(values, key);
     const anyOf = values.map(test);
     return (object) => anyOf.length === 0 || anyOf.some((matches) => matches(object));
@@ -117,7 +117,7 @@ export function takeBoolean(
 /** `filter` is a key, or `key=value`. */
 export function invalidFilter(filter: string, reason: string): SwarmError {
   const shown = filter.length > SHOWN_LENGTH_MAX ? `${filter.slice(0, SHOWN_LENGTH_MAX)}...` : filter;
-  return new SwarmError("InvalidArgument", `invalid filter '${shown}': ${reason}`);
+  return invalid(`invalid filter '${shown}': ${reason}`);
 }
 
 function hasLabel(labels: Labels, wanted: string): boolean {

@@ -1,7 +1,7 @@
 // Parses and formats join tokens in SwarmKit's format: SWMTKN-1-<root certificate digest>-<secret>. The digest lets a
 // new node authenticate the cluster. The secret authorizes the node and determines its role. Pure.
 
-import { SwarmError } from "../base/errors.ts";
+import { invalid } from "../base/errors.ts";
 import type { Random } from "../base/random.ts";
 
 export interface JoinToken {
@@ -25,19 +25,17 @@ const HINT = "copy the complete token that `tsswarm swarm join-token worker` pri
 export function parseJoinToken(text: string): JoinToken {
   const token = text.trim();
   const [form, digest = "", secret = ""] = FORM.exec(token) ?? [];
-  if (form === undefined)
-    throw new SwarmError("InvalidArgument", `invalid join token: ${describeProblem(token)}; ${HINT}`);
+  if (form === undefined) throw invalid(`invalid join token: ${describeProblem(token)}; ${HINT}`);
   let value = 0n;
   for (const digit of digest) value = value * 36n + BigInt(Number.parseInt(digit, 36));
-  if (value >= 1n << 256n)
-    throw new SwarmError("InvalidArgument", `invalid join token: its digest is too large; ${HINT}`);
+  if (value >= 1n << 256n) throw invalid(`invalid join token: its digest is too large; ${HINT}`);
   return { caDigest: `sha256:${value.toString(16).padStart(64, "0")}`, secret };
 }
 
 /** Throws InvalidArgument for a digest that is not "sha256:<hex>". */
 export function formatJoinToken(token: JoinToken): string {
   const hex = DIGEST.exec(token.caDigest)?.[1];
-  if (hex === undefined) throw new SwarmError("InvalidArgument", `invalid certificate digest ${token.caDigest}`);
+  if (hex === undefined) throw invalid(`invalid certificate digest ${token.caDigest}`);
   return `SWMTKN-1-${BigInt(`0x${hex}`).toString(36).padStart(DIGEST_LENGTH, "0")}-${token.secret}`;
 }
 

@@ -2,7 +2,7 @@
 // Higher levels start with a stamp that is invalid protobuf, so an older release fails instead of silently dropping
 // fields.
 
-import { SwarmError } from "../base/errors.ts";
+import { preconditionError } from "../base/errors.ts";
 import { StoreChanges } from "../gen/control.ts";
 import { encoded } from "./encoded.ts";
 import { LEVEL, VERSION } from "./levels.ts";
@@ -43,8 +43,7 @@ export function stripLevelStamp(bytes: Uint8Array): Uint8Array {
   const end = FIXED_BYTES + (bytes[2] ?? 0);
   if (level <= LEVEL) return bytes.subarray(end);
   const writer = Buffer.from(bytes.subarray(FIXED_BYTES, end)).toString("latin1");
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `it was written by tsswarm ${writer}, but this is ${VERSION}: install ${writer} or later on this node`,
   );
 }

@@ -1,7 +1,7 @@
 // The strict checks. Each turns something that is allowed by default, for compatibility, into an error or a safer
 // behavior. docs/reference/strict.md lists them, and a test compares it with this table.
 
-import { SwarmError, invalid } from "../base/errors.ts";
+import { type SwarmError, invalid, preconditionError } from "../base/errors.ts";
 
 /** Holds the checks that the CLI applies, in the format of `--strict`. */
 export const STRICT_VARIABLE = "TSSWARM_STRICT";
@@ -54,5 +54,5 @@ export function parseDaemonStrict(texts: readonly string[]): Strict {
 
 /** The error for something that a check rejects. `problem` names the thing and the fix. */
 export function strictError(check: StrictCheck, problem: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `${problem} (strict check "${check}")`);
+  return preconditionError(`${problem} (strict check "${check}")`);
 }

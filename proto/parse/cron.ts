@@ -1,7 +1,7 @@
 // Parses cron expressions, either five fields (minute, hour, day of month, month, day of week) or a macro such as
 // @daily, into sets of matching values. cron-next.ts computes run times.
 
-import { SwarmError } from "../base/errors.ts";
+import { type SwarmError, invalid } from "../base/errors.ts";
 
 export interface Cron {
   readonly minutes: ReadonlySet<number>;
@@ -117,5 +117,5 @@ function invalidItem({ name, min, max, words }: Field, { text, expression }: Par
 }
 
 function invalidSchedule(expression: string, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid schedule "${expression}": ${why}`);
+  return invalid(`invalid schedule "${expression}": ${why}`);
 }

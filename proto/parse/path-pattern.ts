@@ -1,7 +1,7 @@
 // Path globs for .dockerignore and COPY: `*`, `?`, `[a-z]`, `[^a]`, backslash escapes, and `**` for any number of
 // directories.
 
-import { SwarmError } from "../base/errors.ts";
+import { type SwarmError, invalid } from "../base/errors.ts";
 import { type PatternToken, matchEnds } from "./wildcards.ts";
 
 const PATTERN_LENGTH_MAX = 4096;
@@ -52,5 +52,5 @@ function unescaped(word: string): string {
 }
 
 function malformed(pattern: string, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `syntax error in pattern ${JSON.stringify(pattern.slice(0, 200))}: ${why}`);
+  return invalid(`syntax error in pattern ${JSON.stringify(pattern.slice(0, 200))}: ${why}`);
 }

@@ -3,7 +3,7 @@
 // another.
 
 import { Metadata } from "@grpc/grpc-js";
-import { SwarmError } from "../base/errors.ts";
+import { SwarmError, invalid } from "../base/errors.ts";
 import { type CallContext, type Caller, USER_HEADER, sanitizeUserName } from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
@@ -32,10 +32,7 @@ export function originalCaller(
     throw new SwarmError("PermissionDenied", "only a manager may forward a call on behalf of another caller");
   const original = typeof value === "string" && value.length <= LENGTH_MAX ? readCaller(value) : undefined;
   if (original === undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      "the forwarded call has no valid caller; check that all managers run the same version",
-    );
+    throw invalid("the forwarded call has no valid caller; check that all managers run the same version");
   return {
     caller: original,
     forwardedBy: caller.nodeId,

@@ -20,7 +20,7 @@ import {
 } from "@grpc/grpc-js";
 import { assert, defined } from "../base/assert.ts";
 import { systemClock } from "../base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
@@ -128,8 +128,7 @@ export class RpcServer {
 
   /** The path must not exist. */
   async listenUnix(path: string): Promise<void> {
-    if (existsSync(path))
-      throw new SwarmError("FailedPrecondition", `socket ${path} exists; another daemon may be using it`);
+    if (existsSync(path)) throw preconditionError(`socket ${path} exists; another daemon may be using it`);
     await this.#bind({ path }, { name: path, credentials: ServerCredentials.createInsecure() });
   }
 

@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import type { SecureContextOptions, PeerCertificate } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
-import { SwarmError, errorText } from "../base/errors.ts";
+import { SwarmError, errorText, invalid } from "../base/errors.ts";
 import { digestOf } from "./roots.ts";
 
 export interface TlsIdentity {
@@ -137,7 +137,7 @@ function subjectOf(certificate: PeerCertificate): {
 
 /** "sha256:<hex>" of the certificate's DER. Throws InvalidArgument for an invalid certificate. */
 export function certificateDigest(pem: string): string {
-  if (pem.length > PEM_LENGTH_MAX) throw new SwarmError("InvalidArgument", "the certificate is too long");
+  if (pem.length > PEM_LENGTH_MAX) throw invalid("the certificate is too long");
   try {
     return digestOf(new X509Certificate(pem));
   } catch (error) {

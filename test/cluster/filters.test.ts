@@ -114,7 +114,8 @@ test("system prune removes nothing if any step rejects a filter, and applies val
 for (const kind of FILTERED_KINDS)
   test(`${kind.name}: the CLI and the API select the same objects`, async () => {
     await createFixtures(api, kind);
-    await checkLists(kind, [...BY_LABEL, ...{ pattern: BY_PATTERN, prefix: BY_PREFIX, none: [] }[kind.nameFilter]]);
+    const byName = { pattern: BY_PATTERN, prefix: BY_PREFIX, none: [] }[kind.nameFilter];
+    await checkLists(kind, [...BY_LABEL, ...byName]);
     if (kind.prune !== undefined) await checkPrunes(kind, kind.prune);
   });
 

@@ -3,7 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { redactUrlCredentials } from "./source-url.ts";
 
 const STDERR_LENGTH_MAX = 2_000;
@@ -61,7 +61,7 @@ export async function* gitOutput(args: readonly string[], { dir, env, signal }: 
   }
   signal.throwIfAborted();
   if (child.exitCode === NOT_INSTALLED)
-    throw new SwarmError("FailedPrecondition", "git is not installed on this node: install the git package");
+    throw preconditionError("git is not installed on this node: install the git package");
   if (child.exitCode !== 0) throw invalid(redactUrlCredentials(stderrText.trim()) || `git ${args[0]} failed`);
 }
 

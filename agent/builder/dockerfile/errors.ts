@@ -1,6 +1,6 @@
 // Parser errors. Each part of the parser says what is wrong, and the line numbers are added as the error propagates.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Lines } from "./types.ts";
 
 const SHOWN_MAX = 200;
@@ -15,7 +15,7 @@ export class LinesError extends SwarmError {
 }
 
 export function syntaxError(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
+  return invalid(message);
 }
 
 /** Attributes errors from `read` to these lines, unless they already name other lines. */

@@ -2,7 +2,7 @@
 
 import { viewStopped } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { Origin } from "../../image/content.ts";
 import { matchingPlatforms, runsOn } from "../../image/platform.ts";
@@ -89,10 +89,7 @@ async function completeLayers(job: Job, images: readonly BuiltImage[], shown: St
   )
     return;
   if (images.length > 1)
-    throw new SwarmError(
-      "FailedPrecondition",
-      "this node has some base layers only in unpacked form: pull or load the base image again",
-    );
+    throw preconditionError("this node has some base layers only in unpacked form: pull or load the base image again");
   shown.warn(
     "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
   );

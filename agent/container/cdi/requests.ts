@@ -1,6 +1,6 @@
 // Resolves a container's device requests to the edits of CDI devices. Errors that Docker also has keep its text.
 
-import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
+import { type SwarmError, errorText, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { DeviceRequest } from "../../../proto/gen/containers.ts";
 import { CDI_DRIVER } from "../../../proto/model/task/device.ts";
 import { type CdiCatalog, readCdiCatalog } from "./catalog.ts";
@@ -37,7 +37,7 @@ export async function requestedEdits(
 }
 
 export function injectionError(reason: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `CDI device injection failed: ${reason}`);
+  return preconditionError(`CDI device injection failed: ${reason}`);
 }
 
 function namesOf(request: DeviceRequest, catalog: CdiCatalog): readonly string[] {
@@ -61,8 +61,7 @@ function gpuKind({ capabilities, driver }: DeviceRequest, { devices, problems }:
   if (isForGpus && kind !== undefined) return kind;
   const sets = capabilities.map(({ names }) => `[${names.join(" ")}]`).join(" ");
   const hints = ["GPUs need a CDI specification, such as from nvidia-ctk cdi generate", ...problems.slice(0, 3)];
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `could not select device driver "${driver}" with capabilities: [${sets}]; ${hints.join("; ")}`,
   );
 }

@@ -3,7 +3,7 @@
 
 import { posix } from "node:path";
 import type { SpecDevice, SpecDeviceRule } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { MachineOptions } from "../../../proto/gen/containers.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 
@@ -59,10 +59,7 @@ export function specDevices(given: readonly HostDevice[], mounts: readonly Mount
 function parseRule(text: string): readonly SpecDeviceRule[] {
   const [, kind, major, minor, access] = /^([abc]) (\d{1,7}|\*):(\d{1,7}|\*) ([rwm]{1,3})$/.exec(text) ?? [];
   if (access === undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid device cgroup rule format: '${text}'; expected a rule like 'c 189:* rwm'`,
-    );
+    throw invalid(`invalid device cgroup rule format: '${text}'; expected a rule like 'c 189:* rwm'`);
   const numbers = {
     ...(major === "*" ? {} : { major: Number(major) }),
     ...(minor === "*" ? {} : { minor: Number(minor) }),

@@ -4,7 +4,7 @@ import type { BigIntStats } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { posix } from "node:path";
 import { deviceNumbers } from "../../../native/index.ts";
-import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
+import { type SwarmError, errorText, hasErrno, invalid } from "../../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../../proto/gen/containers.ts";
 import type { HostDevice } from "./devices.ts";
 
@@ -19,10 +19,7 @@ export async function hostDevices({ devices, privileged }: MachineOptions): Prom
 
 async function named({ access, source, target }: DeviceMapping): Promise<readonly HostDevice[]> {
   const because = (why: string): SwarmError =>
-    new SwarmError(
-      "InvalidArgument",
-      `error gathering device information while adding custom device "${source}": ${why}`,
-    );
+    invalid(`error gathering device information while adding custom device "${source}": ${why}`);
   if (!/^[rwm]{0,3}$/.test(access)) throw because(`invalid permissions "${access}": must be a combination of "rwm"`);
   const mapping = { source, target: posix.resolve("/", target || source), access: access || "rwm" };
   const stats = await stat(source, { bigint: true }).catch((error: unknown) => {

@@ -3,7 +3,7 @@
 
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError, errnoOf } from "../../../proto/base/errors.ts";
+import { errnoOf, invalid } from "../../../proto/base/errors.ts";
 
 const GROUP_ID_MAX = 0x7fffffff;
 const FILE_BYTES_MAX = 1_048_576;
@@ -25,8 +25,7 @@ export async function groupIds(
   return names.map((name) => {
     const id = isNumber(name) ? name : groups.get(name);
     if (id !== undefined) return id;
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `Unable to find group ${name}: no matching entries in the group file of image ${image.ref}; use an existing group or a numeric ID`,
     );
   });

@@ -2,7 +2,7 @@
 
 import { posix } from "node:path";
 import type { SpecResources } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { Strict } from "../../../proto/model/strict.ts";
 import { isNetworkSysctl } from "../../../proto/model/task/sysctl.ts";
 import type { ContainerRequest } from "../request.ts";
@@ -102,14 +102,12 @@ export function specSysctls(
 ): Readonly<Record<string, string>> {
   for (const name of Object.keys(requested)) {
     if (name.includes("..") || !NAMESPACED.test(name.replaceAll("/", ".")))
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `sysctl ${JSON.stringify(name)} is not namespaced and would affect the host; only net.*, fs.mqueue.*, kernel.shm*, kernel.msg* and kernel.sem can be set`,
       );
     const namespace = name.endsWith("domainname") ? "uts" : "ipc";
     if (!isNetworkSysctl(name) && options[namespace] === "host")
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `sysctl ${JSON.stringify(name)} would affect the host with --${namespace} host; remove one of the two`,
       );
   }

@@ -2,7 +2,7 @@
 
 import { posix } from "node:path";
 import type { SpecMount } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { ContainerRequest } from "../request.ts";
 import { systemMounts } from "./system-mounts.ts";
@@ -26,8 +26,7 @@ export function specMounts(
   const requested = new Map<string, SpecMount>();
   for (const mount of container.mounts) {
     const destination = checkTarget(mount.target);
-    if (requested.has(destination))
-      throw new SwarmError("InvalidArgument", `Duplicate mount point: ${destination}; mount each path once`);
+    if (requested.has(destination)) throw invalid(`Duplicate mount point: ${destination}; mount each path once`);
     const { tmpfsOptions } = request.options;
     const further = tmpfsOptions[mount.target] ?? tmpfsOptions[destination] ?? "";
     requested.set(
@@ -113,8 +112,7 @@ function depth(path: string): number {
 }
 
 function checkTarget(target: string): string {
-  const because = (why: string): SwarmError =>
-    new SwarmError("InvalidArgument", `invalid mount target ${JSON.stringify(target)}: ${why}`);
+  const because = (why: string): SwarmError => invalid(`invalid mount target ${JSON.stringify(target)}: ${why}`);
   if (!target.startsWith("/")) throw because("must be an absolute path in the container");
   const clean = posix.resolve(target);
   if (clean === "/") throw because("cannot mount over the container's root; choose a subdirectory");
@@ -128,14 +126,12 @@ const PROPAGATION: readonly string[] = ["private", "rprivate", "shared", "rshare
 function bind(mount: ResolvedMount, destination: string): SpecMount {
   if (mount.type === Mount_Type.IMAGE) return image(mount, destination);
   if (!mount.source.startsWith("/"))
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `bind mount on ${destination}: the source ${JSON.stringify(mount.source)} must be an absolute path on the node`,
     );
   const propagation = mount.bindPropagation || "rprivate";
   if (!PROPAGATION.includes(propagation))
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `bind mount on ${destination}: propagation ${JSON.stringify(propagation)} must be one of ${PROPAGATION.join(", ")}`,
     );
   const isRecursive = !mount.bindNonRecursive;
@@ -154,8 +150,7 @@ function image(mount: ResolvedMount, destination: string): SpecMount {
 }
 
 function tmpfs(mount: Mount, destination: string, further: readonly string[]): SpecMount {
-  if (mount.tmpfsSizeBytes < 0)
-    throw new SwarmError("InvalidArgument", `tmpfs mount on ${destination}: the size must not be negative`);
+  if (mount.tmpfsSizeBytes < 0) throw invalid(`tmpfs mount on ${destination}: the size must not be negative`);
   const mode = (mount.tmpfsMode ?? TMPFS_MODE) & 0o7777;
   const size = mount.tmpfsSizeBytes > 0 ? [`size=${mount.tmpfsSizeBytes}`] : [];
   const readOnly = mount.readOnly ? ["ro"] : [];

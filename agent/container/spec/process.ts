@@ -3,7 +3,7 @@
 
 import { posix } from "node:path";
 import type { SpecProcess } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { ContainerSpec, Ulimit } from "../../../proto/gen/specs.ts";
 import { checkUlimit } from "../../../proto/model/task/ulimit.ts";
 import type { ImageHealthcheck } from "../health/config.ts";
@@ -70,8 +70,7 @@ function commandLine(container: ContainerSpec, image: ImageConfig): readonly str
   const imageArgs = ownCommand ? [] : (image.Cmd ?? []);
   const line = [...entrypoint, ...(container.args.length > 0 ? container.args : imageArgs)];
   if ((line[0] ?? "") !== "") return line;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `No command specified: image ${container.image} has no default command; pass one after the image name or with --entrypoint`,
   );
 }
@@ -98,10 +97,7 @@ function environment(options: Pick<ProcessRequest, "container" | "image" | "host
 function groupId(text: string): number {
   const id = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
   if (id <= 0x7fffffff) return id;
-  throw new SwarmError(
-    "InvalidArgument",
-    `supplementary group ${JSON.stringify(text)} must be a number from 0 to 2147483647`,
-  );
+  throw invalid(`supplementary group ${JSON.stringify(text)} must be a number from 0 to 2147483647`);
 }
 
 function rlimit(limit: Ulimit): NonNullable<SpecProcess["rlimits"]>[number] {

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { type IdMap, usernsObstacle } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { USERNS_HOST, USERNS_MODES, USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { DEFAULT_ID_MAP, remapRange } from "./range.ts";
 
@@ -28,8 +28,7 @@ export async function openUserNamespaces(options: NodeOptions, signal: AbortSign
   const isDefault = usernsRemap !== undefined;
   const idMap = isDefault ? await remapRange(usernsRemap) : DEFAULT_ID_MAP;
   const obstacle = await usernsObstacle({ dir: join(stateDir, "userns-probe"), idMap, clock }, signal);
-  if (isDefault && obstacle !== undefined)
-    throw new SwarmError("FailedPrecondition", `cannot use --userns-remap: ${obstacle}`);
+  if (isDefault && obstacle !== undefined) throw preconditionError(`cannot use --userns-remap: ${obstacle}`);
   return { idMap, isDefault, obstacle };
 }
 
@@ -37,7 +36,6 @@ export async function openUserNamespaces(options: NodeOptions, signal: AbortSign
 export function idMapFor(mode: string, node: UserNamespaces | undefined): IdMap | undefined {
   if (!USERNS_MODES.includes(mode)) throw invalid(`invalid user namespace mode "${mode}": use private or host`);
   if (mode === USERNS_HOST || (mode !== USERNS_PRIVATE && node?.isDefault !== true)) return undefined;
-  if (node?.obstacle !== undefined)
-    throw new SwarmError("FailedPrecondition", `${node.obstacle}; to run without one, use --userns host`);
+  if (node?.obstacle !== undefined) throw preconditionError(`${node.obstacle}; to run without one, use --userns host`);
   return node?.idMap ?? DEFAULT_ID_MAP;
 }

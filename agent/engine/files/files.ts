@@ -3,7 +3,7 @@
 import { type FileChange, FileWorkers, type PathInfo, decompress } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Derivation } from "../../image/derive.ts";
 import type { ImageStore } from "../../image/store/image-store.ts";
@@ -206,16 +206,13 @@ async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
 function checkFilesExist(container: EngineContainer): void {
   const { name, owner } = container.view();
   if (owner === "task" && container.running() === undefined)
-    throw new SwarmError("FailedPrecondition", `task ${name} exited while its files were being read`);
+    throw preconditionError(`task ${name} exited while its files were being read`);
 }
 
 function checkPath(path: string): void {
-  if (path === "") throw new SwarmError("InvalidArgument", "bad parameter: path cannot be empty");
+  if (path === "") throw invalid("bad parameter: path cannot be empty");
   if (path.includes("\0") || Buffer.byteLength(path) > PATH_BYTES_MAX)
-    throw new SwarmError(
-      "InvalidArgument",
-      `bad parameter: path must be at most ${PATH_BYTES_MAX} bytes and contain no NUL`,
-    );
+    throw invalid(`bad parameter: path must be at most ${PATH_BYTES_MAX} bytes and contain no NUL`);
 }
 
 /** Returns a handler that rethrows an error with Docker's wording. */

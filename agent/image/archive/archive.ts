@@ -4,7 +4,7 @@
 import { open, type FileHandle } from "node:fs/promises";
 import { decompress, CHUNK_BYTES, TAR_LIMITS, TarReader, type TarEntry } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { cleanPath } from "../../../proto/base/path.ts";
 import { invalidImage, DOCUMENT_BYTES_MAX } from "../image-config.ts";
 
@@ -76,7 +76,7 @@ export class Archive {
     const reader = new TarReader(sink, { ...TAR_LIMITS, entriesMax: MEMBERS_MAX });
     const length = await spool(decompress(stream), { path, onBytes: (bytes) => reader.push(bytes) }, signal);
     reader.finish();
-    if (length === 0) throw new SwarmError("InvalidArgument", "the image archive is empty");
+    if (length === 0) throw invalid("the image archive is empty");
     return new Archive(path, members);
   }
 

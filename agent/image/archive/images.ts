@@ -2,7 +2,7 @@
 // exist, the first provides the tags, and the second the manifests and other platforms.
 
 import { detectCompression } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
 import { ArchiveContent, type ArchiveImage, familiarTags } from "./image.ts";
 import type { Archive, ArchivePart } from "./archive.ts";
@@ -29,8 +29,7 @@ export async function archiveImages(content: ArchiveContent, wanted: TargetPlatf
   const { archive } = content;
   if (!archive.has("manifest.json")) {
     if (archive.has("index.json")) return ociImages(content, wanted);
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       'not an image archive: it has neither manifest.json nor index.json; use "tsswarm image import" for a plain file system',
     );
   }

@@ -1,7 +1,7 @@
 // Decides which images must stay on this node: those that a service needs, now or for a rollback, and that no registry
 // has. While no manager is reachable, every image that no registry has is retained.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
 import { repositoryOfImage, tagOfImage } from "../../../proto/model/image/reference.ts";
 import type { StoredImage } from "../store/image-index.ts";
@@ -65,7 +65,7 @@ export class ServiceImages {
     if (reason === undefined) return;
     const what =
       removal.deleted === undefined ? `remove repository reference "${removal.untagged[0]}"` : `delete ${title(image)}`;
-    throw new SwarmError("FailedPrecondition", `conflict: unable to ${what} (must be forced) - ${reason}`);
+    throw preconditionError(`conflict: unable to ${what} (must be forced) - ${reason}`);
   }
 }
 

@@ -2,7 +2,7 @@
 // that was built, loaded or tagged on a node refers to that image until it is pushed or pulled. Any other name is
 // resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
 
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { LocalImage } from "../../../proto/gen/specs.ts";
 import { parseImageReference, registryOfImage, tagOfImage } from "../../../proto/model/image/reference.ts";
@@ -129,7 +129,7 @@ export class ImageLookup {
       if (used !== undefined && used.digest !== held.digest)
         return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
     } else if (!(await this.#isNoStepBack(held, current)))
-      throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }));
+      throw preconditionError(say.mayBeOlder(name, { digest: held.digest, failure }));
     return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };
   }
 

@@ -3,7 +3,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { BlobChunk, type BlobsService, type ReadBlobRequest } from "../../../proto/gen/blobs.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
@@ -56,8 +56,7 @@ export class BlobServer {
   async *#read(request: ReadBlobRequest, { caller, signal }: CallContext): AsyncGenerator<BlobChunk, void, undefined> {
     if (caller.kind !== "node")
       throw new SwarmError("PermissionDenied", "only cluster nodes may fetch images from this node");
-    if (request.offset < 0)
-      throw new SwarmError("InvalidArgument", `invalid offset ${request.offset}: must not be negative`);
+    if (request.offset < 0) throw invalid(`invalid offset ${request.offset}: must not be negative`);
     const { nodeId } = caller;
     const { rights } = this.#options;
     using held = new DisposableStack();

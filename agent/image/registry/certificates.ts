@@ -6,7 +6,7 @@ import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 
 export interface TlsSettings {
@@ -101,8 +101,7 @@ export class Certificates {
         throw unreadable(join(directory, name), error);
       });
     const half = (name: string, other: string): SwarmError =>
-      new SwarmError(
-        "FailedPrecondition",
+      preconditionError(
         `missing ${other} for client certificate ${join(directory, name)}: put ${other} next to it, or rename it to *.crt if it is a CA certificate`,
       );
     const pairs: ClientPair[] = [];

@@ -2,7 +2,7 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
@@ -208,7 +208,7 @@ export class RegistryClient implements Registries {
   /** Throws InvalidArgument for another registry's credentials, so that a password never reaches the wrong host. */
   #line(endpoint: Endpoint, login: RegistryLogin | undefined): EndpointClient {
     if (login !== undefined && login.registry !== endpoint.name) {
-      throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, not for ${endpoint.name}`);
+      throw invalid(`the credentials are for ${login.registry}, not for ${endpoint.name}`);
     }
     const { clock } = this.options;
     const onWarning = (text: string): void => this.#warn(text);

@@ -2,7 +2,7 @@
 // used without a valid certificate. If that depends on an address, only that address is dialed.
 
 import { isIP } from "node:net";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { type Resolver, isNodeLocal } from "./address-rule.ts";
 import type { Certificates } from "./certificates.ts";
 import { type Environment, bareHost, isInCidr, isLoopback, proxyFor } from "./proxy.ts";
@@ -65,8 +65,7 @@ export class Endpoints {
         : certificates.verified());
       return this.#endpoint({ name: HUB, bases: [url], route: { tls, isListed: false }, isMirror: false });
     }
-    if (!URL.canParse(`https://${domain}/`))
-      throw new SwarmError("InvalidArgument", `invalid registry address "${domain}": bad host or port`);
+    if (!URL.canParse(`https://${domain}/`)) throw invalid(`invalid registry address "${domain}": bad host or port`);
     const url = new URL(`https://${domain}/`);
     const insecure = await this.#insecure(url, { name: domain, includesLoopback: true });
     const route = insecure ?? { tls: await certificates.verified(domain), isListed: false };

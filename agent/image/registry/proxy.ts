@@ -2,7 +2,7 @@
 // of Go programs such as Docker.
 
 import { BlockList, isIP } from "node:net";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -16,8 +16,7 @@ export function proxyFor(url: URL, environment: Environment): string | undefined
   if (proxy === "" || isExcepted(url, given("NO_PROXY"))) return undefined;
   const full = proxy.includes("://") ? proxy : `http://${proxy}`;
   if (!URL.canParse(full) || !/^(?:https?|socks5h?):/.test(full)) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `invalid ${variable} in tsswarmd's environment: expected the URL of an HTTP or SOCKS5 proxy`,
     );
   }

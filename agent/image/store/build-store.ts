@@ -4,7 +4,7 @@
 import { decompress, gzip } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { chooseImage } from "../choose-image.ts";
 import type { Descriptor, Origin, OutgoingBlob } from "../content.ts";
 import { TAR_LAYER_TYPE, asDockerLayer, layersOf } from "../derive.ts";
@@ -189,8 +189,7 @@ export class LayerLease implements AsyncDisposable {
     const chain = below.map(({ chainId }) => chainId);
     const layer = this.#pin({ blob, diffId, chainId: chainIds([...chain.slice(-1), diffId]).at(-1) ?? "" });
     if (below.length >= LAYERS_MAX)
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `max depth exceeded: an image can have at most ${LAYERS_MAX} layers; combine steps, or copy from this stage into a new one`,
       );
     this.#hasWritten ||= !this.has(blob) || !layers.has(layer.chainId);

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { removeTree } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
-import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { ImageProgress } from "../../../proto/gen/local.ts";
 import { EVERY_STACK } from "../../../proto/model/users/images.ts";
 import { Archive, spool } from "../archive/archive.ts";
@@ -171,7 +171,7 @@ export class ImageIngester {
   async *#load(stream: AsyncIterable<Uint8Array>, file: string, signal: AbortSignal): AsyncGenerator<ImageProgress> {
     const content = new ArchiveContent(await Archive.receive(stream, file, signal));
     const images = await archiveImages(content, this.#hostPlatform);
-    if (images.length === 0) throw new SwarmError("InvalidArgument", "the image archive contains no images");
+    if (images.length === 0) throw invalid("the image archive contains no images");
     for (const image of images) {
       const { id, renamed } = await this.#keep(image, content, signal);
       for (const other of renamed) {
@@ -198,12 +198,11 @@ export class ImageIngester {
     const { clock, layers } = this.#storage;
     const tags = options.reference === "" ? [] : [parseNewTag(options.reference)];
     if (options.message.length > MESSAGE_LENGTH_MAX) {
-      throw new SwarmError("InvalidArgument", `the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
+      throw invalid(`the message is longer than ${MESSAGE_LENGTH_MAX} characters`);
     }
     const { platform = "" } = options;
     const { architecture, os, variant } = platform === "" ? this.#hostPlatform : parsePlatform(platform);
-    if (os !== "linux")
-      throw new SwarmError("InvalidArgument", `invalid platform "${platform}": only linux images are supported`);
+    if (os !== "linux") throw invalid(`invalid platform "${platform}": only linux images are supported`);
     const { file } = input;
     const hash = createHash("sha256");
     const length = await spool(input.stream, { path: file, onBytes: (bytes) => void hash.update(bytes) }, signal);

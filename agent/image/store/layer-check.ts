@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import { decompress } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Descriptor } from "../content.ts";
 import { invalidImage } from "../image-config.ts";
 import type { ContentStore } from "./content-store.ts";
@@ -26,8 +26,7 @@ export class LayerCheck {
     signal: AbortSignal,
   ): Promise<void> {
     if (!this.#content.has(digest))
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `this node has the base layer ${diffId} only in unpacked form: ask an admin to load the base image again`,
       );
     const isIt =

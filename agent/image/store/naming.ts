@@ -1,7 +1,7 @@
 // Image tags and IDs: resolving a reference, moving a tag and planning a removal, with Docker's rules and error texts.
 // Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
@@ -40,7 +40,7 @@ export function findImage(images: Images, ref: string): ImageMatch | undefined {
   if (prefix === undefined) return undefined;
   const fitting = [...images.values()].filter((image) => image.id.startsWith(`sha256:${prefix}`));
   if (fitting.length > 1) {
-    throw new SwarmError("InvalidArgument", `image ID prefix ${ref} is ambiguous: it matches ${fitting.length} images`);
+    throw invalid(`image ID prefix ${ref} is ambiguous: it matches ${fitting.length} images`);
   }
   return fitting[0] === undefined ? undefined : { kind: "id", image: fitting[0] };
 }
@@ -71,11 +71,11 @@ export function requireImage(images: Images, ref: string): ImageMatch {
 export function parseNewTag(text: string): string {
   const reference = parseImageReference(text);
   if (reference.digest !== undefined) {
-    throw new SwarmError("InvalidArgument", `refusing to create a tag with a digest reference (${text})`);
+    throw invalid(`refusing to create a tag with a digest reference (${text})`);
   }
   // Look-ups would take such a tag for an image ID.
   if (familiarReference(reference).startsWith("sha256:"))
-    throw new SwarmError("InvalidArgument", "refusing to create an ambiguous tag using digest algorithm as name");
+    throw invalid("refusing to create an ambiguous tag using digest algorithm as name");
   return familiarReference(reference);
 }
 
@@ -234,5 +234,5 @@ function without(images: Images, id: string): Images {
 }
 
 function conflict(what: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `conflict: ${what}`);
+  return preconditionError(`conflict: ${what}`);
 }

@@ -1,7 +1,7 @@
 // Pulls and pushes images. Connects the image store and the registry client, which do not depend on each other.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { ImageProgress, type PullImageRequest, type PushImageRequest } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
@@ -125,7 +125,7 @@ export function credentialsFor(
   login: RegistryLogin | undefined,
 ): RegistryLogin | undefined {
   if (login === undefined || login.registry === domain) return login;
-  throw new SwarmError("InvalidArgument", `the credentials are for ${login.registry}, but the image is on ${domain}`);
+  throw invalid(`the credentials are for ${login.registry}, but the image is on ${domain}`);
 }
 
 function line(status: string): ImageProgress {

@@ -1,6 +1,6 @@
 // Decides which IPv4 subnet a node bridge uses when it starts. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, overlaps, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { isSameSubnet } from "./subnet.ts";
 
@@ -42,8 +42,7 @@ export function chooseSubnet(situation: SubnetSituation): SubnetChoice {
   if (previous !== undefined && (isInUse || isFree(previous))) return { subnet: previous };
   const subnet = CANDIDATES.map(toIpRange).find(isFree);
   if (subnet === undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "every default subnet for the node's bridge overlaps a host route: choose an unused one with `tsswarmd --bip ADDRESS/PREFIX`",
     );
   if (previous === undefined) return { subnet };
@@ -63,6 +62,6 @@ function chooseConfigured(configured: IpRange, { previous, isInUse, routes, netw
     networks.find((network) => overlaps(network, configured)) ?? routes.find((route) => covers(configured, route));
   if (conflict === undefined) return { subnet: configured };
   const problem = `${flag} overlaps ${printCidr(conflict)}, which a host route or network uses: choose another --bip`;
-  if (previous === undefined) throw new SwarmError("FailedPrecondition", problem);
+  if (previous === undefined) throw preconditionError(problem);
   return { subnet: previous, warning: `the bridge keeps ${printCidr(previous)}, because ${problem}` };
 }

@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { NetworkWorker, ownedFirewallMessage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, networkOf, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -183,8 +183,7 @@ export class DefaultBridge {
     signal.throwIfAborted();
     const subnet = this.#started();
     const reserved = this.#reserved.get(taskId);
-    if (reserved === undefined)
-      throw new SwarmError("FailedPrecondition", `task ${taskId} has no address reserved on this node`);
+    if (reserved === undefined) throw preconditionError(`task ${taskId} has no address reserved on this node`);
     const name = vethName(taskId);
     await this.#kernel.unplug(name);
     const subnets = this.#subnetsOf(subnet);

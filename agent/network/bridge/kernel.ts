@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { bridgeAddresses, containerAddressAndRoute } from "./addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
 import { bindingMessages, neighbourText, taskNeighbours } from "./neighbours.ts";
@@ -232,7 +232,7 @@ export class BridgeKernel {
     await this.#runIgnoring([rtnetlink.makeBridge({ name, mtu: MTU, mac })], "EEXIST");
     const bridge = (await this.#links()).find((link) => link.name === name);
     if (bridge?.kind !== "bridge") {
-      throw new SwarmError("FailedPrecondition", `network interface ${name} is not a bridge; rename or remove it`);
+      throw preconditionError(`network interface ${name} is not a bridge; rename or remove it`);
     }
     this.#bridgeIndex = bridge.index;
     await this.#worker.run([{ protocol: "route", messages: [rtnetlink.setUp(bridge.index)] }]);

@@ -6,7 +6,7 @@ import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { closeSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/network/port.ts";
 import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
@@ -53,8 +53,7 @@ export class PortClaims {
    * port is free and FailedPrecondition if the kernel cannot DNAT the protocol.
    */
   async take(port: HostPort, owner: string): Promise<PortConfig> {
-    if (port.protocol === PortConfig_Protocol.SCTP && !supportsSctpNat())
-      throw new SwarmError("FailedPrecondition", NO_SCTP);
+    if (port.protocol === PortConfig_Protocol.SCTP && !supportsSctpNat()) throw preconditionError(NO_SCTP);
     if (port.publishedPort !== 0) {
       await this.hold(port, owner);
       return port;
@@ -82,8 +81,7 @@ export class PortClaims {
     const name = nameOf(port);
     const other = this.#claims.get(name);
     if (other !== undefined) {
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `port ${name} is already in use on this node by container ${other.owner.slice(0, 12)}; publish another port or stop that container`,
       );
     }

@@ -1,7 +1,7 @@
 // Allocates addresses in a node bridge's subnet. A subnet with host bits, as `--bip` gives it, has that address as its
 // gateway. Any other has its first address. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type IpRange, networkOf, parseCidr, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 
 /** Returns the subnet without host bits. Throws InvalidArgument. */
@@ -13,10 +13,7 @@ export function parseSubnet(text: string): IpRange {
 export function parseBridgeSubnet(text: string): IpRange {
   const subnet = parseCidr(text);
   if (subnet?.bits === 32 && subnet.prefix >= 8 && subnet.prefix <= 29) return withGateway(subnet);
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid subnet "${text}": it must be ADDRESS/PREFIX with a prefix from 8 to 29`,
-  );
+  throw invalid(`invalid subnet "${text}": it must be ADDRESS/PREFIX with a prefix from 8 to 29`);
 }
 
 /** Returns the subnet whose gateway is this address. It has host bits only if the gateway is not the first address. */

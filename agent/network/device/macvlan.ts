@@ -2,7 +2,7 @@
 // created on the host, and nothing outlives the container.
 
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { MACVLAN_DRIVER, PARENT_OPTION } from "../../../proto/model/network/driver.ts";
 import { LeftoverDevices } from "./leftover-devices.ts";
@@ -97,14 +97,12 @@ export class Macvlans implements NetworkComponent {
   async #plug(attachment: AttachedNetwork, pid: number): Promise<readonly string[]> {
     const { network } = attachment;
     const device = deviceOf(attachment);
-    if (device === undefined)
-      throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
+    if (device === undefined) throw preconditionError(`task has no IPv4 address on network ${network.name}`);
     const parent = network.options[PARENT_OPTION] ?? "";
     const links = rtnetlink.linksOf(await this.#space.list("host", rtnetlink.dumpLinks()));
     const link = links.find(({ name }) => name === parent);
     if (link === undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `parent interface ${parent} of network ${network.name} does not exist on this node; constrain its services to nodes that have it`,
       );
     const mtu = network.mtu > 0 ? Math.min(network.mtu, link.mtu) : link.mtu;

@@ -2,7 +2,7 @@
 // encapsulation. plan.ts computes the desired state and kernel.ts applies it.
 
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { DirectKernel } from "./kernel.ts";
 import { type DirectPlan, type Uplink, directsOf, isDirectEntry, planDirect } from "./plan.ts";
 import { stripPrefixLength, pairOf } from "../mesh/plan.ts";
@@ -54,15 +54,13 @@ export class DirectNetworks implements NetworkComponent {
     if (attachments.length === 0) return;
     const uplink = await this.#uplink();
     if (uplink === undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `network ${attachments[0]?.network.name ?? ""} uses the direct datapath, but the data path address ${this.#options.dataPath.addr} is not an IPv4 address of any interface on this node; create the network without --opt tsswarm.datapath`,
       );
     const used = new Set(attachments.map(({ network }) => network.id));
     const { beyond } = planDirect(table, { used, nodeId: this.#options.nodeId, uplink });
     if (beyond.length > 0)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `network ${attachments[0]?.network.name ?? ""} uses the direct datapath, which requires all nodes to be on the same subnet, but this node reaches ${beyond.slice(0, 8).join(", ")} only through a router; constrain the service to nodes on one subnet, or create the network without --opt tsswarm.datapath`,
       );
     this.#attached.set(wiring.containerId, { ...wiring, attachments });
@@ -165,7 +163,6 @@ export class DirectNetworks implements NetworkComponent {
 /** Returns the IPv4 address without its prefix length. */
 function addressOf({ network, addresses }: AttachedNetwork): string {
   const pair = pairOf(addresses.map(stripPrefixLength));
-  if (pair === undefined)
-    throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
+  if (pair === undefined) throw preconditionError(`task has no IPv4 address on network ${network.name}`);
   return pair.v4;
 }

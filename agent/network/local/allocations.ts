@@ -2,7 +2,7 @@
 // next daemon in a directory that a reboot clears.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { ClusterNetworks } from "../cluster-networks.ts";
@@ -76,8 +76,7 @@ export class NetworkAllocations {
     return this.#lock.run(containerId, async () => {
       const [before, request] = [this.#of(containerId), requestOf(network)];
       if (before.shared !== undefined && request.places.length > 0)
-        throw new SwarmError(
-          "InvalidArgument",
+        throw invalid(
           "container sharing network namespace with another container or host cannot be connected to any other network",
         );
       await this.#move(
@@ -148,8 +147,7 @@ export class NetworkAllocations {
     const other =
       holding === undefined ? this.#options.node.taskNetworkState(id) : { ...reservationOf(holding), pid: holding.pid };
     if (other === undefined || hasProcessExited(other.pid))
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `cannot join network namespace of a non running container: container ${id} is not running`,
       );
     const namespace = other.namespace === "host" ? "host" : { pid: other.pid };
@@ -174,8 +172,7 @@ export class NetworkAllocations {
 
   #of(id: string): NetworkAllocation {
     const holding = this.#all.get(id);
-    if (holding === undefined)
-      throw new SwarmError("FailedPrecondition", `container ${id} has no network state: restart it`);
+    if (holding === undefined) throw preconditionError(`container ${id} has no network state: restart it`);
     return holding;
   }
 }

@@ -1,7 +1,7 @@
 // Resolves a container's requested attachments to local or cluster networks, and allocates and releases their
 // addresses. Does not touch the kernel.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
@@ -55,7 +55,7 @@ export class LocalAttachments {
 
   async check(attachments: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly ResolvedAttachment[]> {
     if (attachments.length > ATTACHMENTS_MAX)
-      throw new SwarmError("InvalidArgument", `a container can be attached to at most ${ATTACHMENTS_MAX} networks`);
+      throw invalid(`a container can be attached to at most ${ATTACHMENTS_MAX} networks`);
     const found = await Promise.all(attachments.map((attachment) => this.find(attachment, signal)));
     checkAttachments(found);
     checkNoOverlap(found);
@@ -180,9 +180,6 @@ function checkNoOverlap(attachments: readonly ResolvedAttachment[]): void {
   for (const one of all) {
     const other = all.find((each) => each !== one && overlaps(each.range, one.range));
     if (other !== undefined)
-      throw new SwarmError(
-        "InvalidArgument",
-        `networks ${one.title} and ${other.title} overlap: a container cannot be attached to both`,
-      );
+      throw invalid(`networks ${one.title} and ${other.title} overlap: a container cannot be attached to both`);
   }
 }

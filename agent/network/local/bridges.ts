@@ -1,7 +1,7 @@
 // Manages the bridge devices of local networks, with their addresses and host firewall rules.
 
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { toIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { LINK_LOCAL } from "../bridge/addresses.ts";
@@ -39,7 +39,7 @@ export class Bridges {
     await this.#space.ensure("host", [rtnetlink.makeBridge({ name, mtu, mac: macOf(gateways[0] ?? "") })]);
     const [link] = rtnetlink.linksOf(await this.#space.list("host", rtnetlink.getLink(name)));
     if (link?.kind !== "bridge")
-      throw new SwarmError("FailedPrecondition", `network interface ${name} is not a bridge; rename or remove it`);
+      throw preconditionError(`network interface ${name} is not a bridge; rename or remove it`);
     const hasV6 = subnets.length > 1;
     await this.#space.set("host", [[`net/ipv4/conf/${name}/route_localnet`, "1"], ...settingsV6(name, hasV6)]);
     const own = subnets.map((subnet, at) => ({ address: gateways[at] ?? "", prefix: toIpRange(subnet).prefix }));

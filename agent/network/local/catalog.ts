@@ -1,7 +1,7 @@
 // Creates, finds and removes local networks, stores them on disk and keeps their kernel state repaired.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { because } from "../../../proto/base/reason.ts";
@@ -113,10 +113,7 @@ export class Catalog {
     if (found === undefined)
       throw new SwarmError("NotFound", `network ${ref} not found`, { reason: because("no-such-network") });
     if (more.length === 0) return found;
-    throw new SwarmError(
-      "InvalidArgument",
-      `network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`,
-    );
+    throw invalid(`network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`);
   }
 
   create(request: LocalNetworkRequest, signal: AbortSignal): Promise<LocalNetwork> {
@@ -199,7 +196,7 @@ export class Catalog {
         `a host can have at most ${NETWORKS_MAX} networks: remove some with \`network prune\``,
       );
     if (spec.ipv6 && !(await isIpv6Enabled()))
-      throw new SwarmError("InvalidArgument", "IPv6 is disabled on this host: create the network without it");
+      throw invalid("IPv6 is disabled on this host: create the network without it");
     const device = spec.options[OPTION.device];
     if (device !== undefined && (await this.#bridges.links()).some(({ name }) => name === device))
       throw new SwarmError(

@@ -2,7 +2,7 @@
 // clients that DNAT cannot: those on ::1, and those of an IPv4-only container.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
@@ -75,9 +75,9 @@ export class HostPorts {
   async #choose(containerId: string, requested: PublishedPort): Promise<BoundPort> {
     const { lastPort = 0, port = PortConfig.create() } = requested;
     if (requested.hostIp !== "" && parseAddress(requested.hostIp) === undefined)
-      throw new SwarmError("InvalidArgument", `invalid host IP address for a published port: ${requested.hostIp}`);
+      throw invalid(`invalid host IP address for a published port: ${requested.hostIp}`);
     if (port.targetPort === 0 || Math.max(port.targetPort, port.publishedPort, lastPort) > PORT_MAX)
-      throw new SwarmError("InvalidArgument", `invalid port specification: ports must be from 1 to ${PORT_MAX}`);
+      throw invalid(`invalid port specification: ports must be from 1 to ${PORT_MAX}`);
     const hostIp = canonical(requested.hostIp || "0.0.0.0");
     const isAny = port.publishedPort === 0;
     const { first, last } = isAny
@@ -127,8 +127,7 @@ export class HostPorts {
       await claims.take({ ...port, hostIp }, containerId);
       return () => claims.release({ ...port, hostIp }, containerId);
     }
-    if (port.protocol === PortConfig_Protocol.SCTP)
-      throw new SwarmError("InvalidArgument", "SCTP ports can only be published on IPv4");
+    if (port.protocol === PortConfig_Protocol.SCTP) throw invalid("SCTP ports can only be published on IPv4");
     const ends = {
       here: hostIp,
       port: port.publishedPort,

@@ -4,7 +4,7 @@
 
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { hasErrno, invalid } from "../../../proto/base/errors.ts";
 import { ipBytes, toIpRange } from "../../../proto/base/ip.ts";
 import { STANDALONE_VETH_PREFIX } from "../bridge/standalone.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
@@ -76,8 +76,7 @@ export class Veths {
     const names = new Set(
       rtnetlink.linksOf(await this.#space.list({ pid }, rtnetlink.dumpLinks())).map(({ name }) => name),
     );
-    if (names.has(device))
-      throw new SwarmError("InvalidArgument", `the container already has an interface named ${device}`);
+    if (names.has(device)) throw invalid(`the container already has an interface named ${device}`);
     let number = 0;
     while (names.has(`eth${number}`)) number += 1;
     return device || `eth${number}`;

@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import { type MeshVeth, MeshVeths } from "./veths.ts";
 import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "./static-config.ts";
@@ -286,8 +286,7 @@ export class MeshKernel {
         (route) => route.to === to && route.table === rtnetlinkRouting.MAIN_TABLE && route.index !== devices.host,
       );
       if (foreign === undefined) continue;
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `ingress network subnet ${to} conflicts with a route on this host; remove that route, or choose another subnet for the ingress network`,
       );
     }

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { NO_EGRESS_HOOK, type NetworkWorker, lacksEgressHook } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../../proto/model/network/reserved-ports.ts";
@@ -112,7 +112,7 @@ export class Mesh implements NetworkComponent {
     signal.throwIfAborted();
     const ingress = wiring.attachments.find(({ network }) => network.ingress);
     if (ingress === undefined) return;
-    if (this.#lacksEgressHook) throw new SwarmError("FailedPrecondition", NO_EGRESS_HOOK);
+    if (this.#lacksEgressHook) throw preconditionError(NO_EGRESS_HOOK);
     const plan = this.#plan(table);
     if (plan === undefined)
       throw new SwarmError(
@@ -122,7 +122,7 @@ export class Mesh implements NetworkComponent {
     if (!this.#kernel.isBuilt) await this.#follow(plan, table);
     const address = pairOf(ingress.addresses.map(stripPrefixLength));
     if (address === undefined)
-      throw new SwarmError("FailedPrecondition", `task ${wiring.taskId} has no IPv4 address in the ingress network`);
+      throw preconditionError(`task ${wiring.taskId} has no IPv4 address in the ingress network`);
     this.#tasks.set(wiring.containerId, wiring.taskId);
     await this.#kernel.plug({
       name: vethName(wiring.taskId),

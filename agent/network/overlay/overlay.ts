@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
+import { errnoOf, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { OverlayKernel } from "./kernel.ts";
 import { RoundRobinBatches } from "../round-robin-batches.ts";
@@ -163,8 +163,7 @@ export class Overlay implements NetworkComponent {
     const { id } = attachment.network;
     const network = table.networks.get(id) ?? this.#networks.get(id) ?? attachment.network;
     const device = deviceOf(attachment);
-    if (device === undefined)
-      throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
+    if (device === undefined) throw preconditionError(`task has no IPv4 address on network ${network.name}`);
     await this.#update(network, table);
     return this.#kernelOf(id).plug(device, { pid, plan: this.#plans.plan(network) });
   }

@@ -4,7 +4,7 @@
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type {
   ProbeOpen,
@@ -82,8 +82,7 @@ export class Prober {
     input: AsyncIterable<StreamFrame>,
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
-    if (open.token.length !== TOKEN_BYTES)
-      throw new SwarmError("InvalidArgument", `a probe token must be ${TOKEN_BYTES} bytes`);
+    if (open.token.length !== TOKEN_BYTES) throw invalid(`a probe token must be ${TOKEN_BYTES} bytes`);
     if (this.#runs >= RUNS_MAX)
       throw new SwarmError(
         "ResourceExhausted",

@@ -16,7 +16,7 @@ import {
   wireguardGoDir,
 } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
 import { TUNNEL_DEVICE } from "./access.ts";
 import type { KeyPair } from "./keys.ts";
@@ -73,7 +73,7 @@ export class TunnelDevice {
   /** Returns a description of each difference from the plan. */
   async follow(plan: TunnelPlan, signal: AbortSignal): Promise<readonly string[]> {
     const wireguard = this.#wireguard ?? (await this.find());
-    if (wireguard === undefined) throw new SwarmError("FailedPrecondition", NO_WIREGUARD);
+    if (wireguard === undefined) throw preconditionError(NO_WIREGUARD);
     await this.#space.open();
     const link = await this.#link();
     // wireguard-go cannot change its MTU.

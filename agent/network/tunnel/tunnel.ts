@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { NetworkWorker, PeerState } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -153,8 +153,7 @@ export class WireguardTunnel implements TunnelAccess {
     if (network === undefined) return;
     if (this.#state.kind === "failed") await this.#follow(signal);
     if (this.#state.kind !== "failed") return;
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `network ${network.name} is encrypted, but the tunnel to other nodes cannot start: ${this.#state.reason}`,
     );
   }

@@ -15,7 +15,7 @@ import {
 } from "../../../native/index.ts";
 import { childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, hasErrno, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
@@ -182,7 +182,7 @@ class SupervisedHaproxy implements HaproxyProcess {
     for (let poll = 0; poll < POLLS_MAX && reasonIn(await messages()) === undefined; poll++)
       await this.#options.clock.sleep(POLL_MS, signal);
     const reason = reasonIn(await messages()) ?? `see ${join(this.directory, MESSAGES_FILE)}`;
-    throw new SwarmError("FailedPrecondition", `cannot reload HAProxy: ${reason}`);
+    throw preconditionError(`cannot reload HAProxy: ${reason}`);
   }
 
   /** Waits until the current worker responds. Throws if the master exits first. */
@@ -197,8 +197,7 @@ class SupervisedHaproxy implements HaproxyProcess {
         return found;
       const text = await messages();
       const exit = (await this.isRunning()) ? exitIn(text) : "its supervisor exited";
-      if (exit !== undefined)
-        throw new SwarmError("FailedPrecondition", `cannot start HAProxy: ${reasonIn(text) ?? exit}`);
+      if (exit !== undefined) throw preconditionError(`cannot start HAProxy: ${reasonIn(text) ?? exit}`);
       await this.#options.clock.sleep(POLL_MS, signal);
     }
   }

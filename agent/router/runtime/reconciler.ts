@@ -1,7 +1,7 @@
 // Brings HAProxy to a table: writes the files, reloads only if it must, and sends the difference as commands.
 
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedCertificate } from "../config/certificates.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
 import { dashboardOf } from "../config/dashboard.ts";
@@ -124,7 +124,7 @@ export class Reconciler {
       else if (state?.layout === undefined) {
         // Another binary may reject a certificate that the last one accepted. The next attempt adds them one by one.
         await this.#files.writeCertificates([]);
-        throw new SwarmError("FailedPrecondition", loaded);
+        throw preconditionError(loaded);
       } else {
         // The worker keeps serving, so it must still follow the tasks.
         const { backendCount } = state.layout;
@@ -164,7 +164,7 @@ export class Reconciler {
     const own = this.#state?.layout;
     const portInUse = await portProblem(settings, own);
     if (portInUse === undefined) return { settings, portInUse };
-    if (own === undefined) throw new SwarmError("FailedPrecondition", portInUse);
+    if (own === undefined) throw preconditionError(portInUse);
     return { settings: { ...settings, httpPort: own.httpPort, httpsPort: own.httpsPort }, portInUse };
   }
 

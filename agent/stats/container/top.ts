@@ -7,7 +7,7 @@ import { uptime } from "node:os";
 import { promisify } from "node:util";
 import { deviceNumbers } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { EngineContainer } from "../../engine/types.ts";
 import { TICK_MS, procFile } from "./proc.ts";
 
@@ -29,7 +29,7 @@ export async function processTable(
     .running()
     ?.processes()
     .toSorted((one, other) => one - other);
-  if (pids === undefined) throw new SwarmError("FailedPrecondition", `container ${container.id} is not running`);
+  if (pids === undefined) throw preconditionError(`container ${container.id} is not running`);
   container.publish("top");
   if (!["", "-ef"].includes(psArgs.trim())) return tableOf(await ps(psArgs, signal), new Set(pids));
   const users = await userNames();
@@ -96,10 +96,7 @@ async function ps(args: string, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted();
     const { code, stderr = "" } = error as { readonly code?: unknown; readonly stderr?: string };
     if (code === "ENOENT")
-      throw new SwarmError(
-        "FailedPrecondition",
-        "top options require ps on the host: install procps, or omit the options",
-      );
+      throw preconditionError("top options require ps on the host: install procps, or omit the options");
     throw new SwarmError("InvalidArgument", `ps: ${(stderr || errorText(error)).split("\n", 1)[0]}`, { cause: error });
   }
 }
@@ -114,8 +111,7 @@ export function tableOf(output: string, pids: ReadonlySet<number>): ProcessTable
     .split("\n")
     .map((line) => line.trim().split(/[ \t]+/));
   const column = titles.indexOf("PID");
-  if (column < 0)
-    throw new SwarmError("InvalidArgument", "Couldn't find PID field in ps output; add pid to the columns");
+  if (column < 0) throw invalid("Couldn't find PID field in ps output; add pid to the columns");
   let isOurs = false;
   const ours = lines.filter((cells) => (isOurs = cells[column] === "-" ? isOurs : pids.has(Number(cells[column]))));
   return {

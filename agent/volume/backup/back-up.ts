@@ -1,7 +1,7 @@
 // The backup job: gives restic a volume as it is at one instant.
 
 import { assert } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { checkCopyable } from "../copies.ts";
@@ -52,8 +52,7 @@ export function backupHandler(deps: BackupDeps): JobHandler {
 }
 
 export function remoteOf(restic: Restic, { repository }: JobRun): Remote {
-  if (repository === undefined)
-    throw new SwarmError("FailedPrecondition", "the backup destination no longer exists; add it again");
+  if (repository === undefined) throw preconditionError("the backup destination no longer exists; add it again");
   return { restic, repository };
 }
 
@@ -63,8 +62,7 @@ function checked(record: VolumeRecord, stack: string): VolumeRecord {
   checkCopyable(record);
   const { state } = copyOf(record);
   if (state === "active") return record;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `this node's copy of volume ${record.name} is not the current one (${state}); try again once the volume has a home`,
   );
 }

@@ -1,6 +1,6 @@
 // The layout of a volume's backup: its files in /volume, and what is needed to recreate the volume in /volume.json.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { SIZED_OPTIONS, sizedOptions } from "../../../proto/model/volume/sized.ts";
@@ -59,5 +59,5 @@ function isStrings(value: unknown): value is Strings {
 }
 
 export function damaged(): SwarmError {
-  return new SwarmError("FailedPrecondition", `the backup's ${MANIFEST_FILE} is invalid; choose another backup`);
+  return preconditionError(`the backup's ${MANIFEST_FILE} is invalid; choose another backup`);
 }

@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 import { findProgram, startConfined } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 
 type Command = readonly [program: string, ...args: string[]];
 
@@ -63,7 +63,7 @@ function pathOf(program: string): string {
   const path = findProgram(program);
   if (path !== undefined) return path;
   const fix = `install ${program.includes("btrfs") ? "btrfs-progs" : "util-linux"}`;
-  throw new SwarmError("FailedPrecondition", `volumes with a size need ${program}, which this node lacks: ${fix}`);
+  throw preconditionError(`volumes with a size need ${program}, which this node lacks: ${fix}`);
 }
 
 function failure(what: string, errors: string): SwarmError {
@@ -74,5 +74,5 @@ function failure(what: string, errors: string): SwarmError {
     .slice(-ERROR_LENGTH_MAX)}`;
   return errors.includes("No space left on device")
     ? new SwarmError("ResourceExhausted", message, { details: { errno: "ENOSPC" } })
-    : new SwarmError("FailedPrecondition", message);
+    : preconditionError(message);
 }

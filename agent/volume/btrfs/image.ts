@@ -4,7 +4,7 @@
 import { mkdir, open, stat, statfs, truncate, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { PendingGrowth } from "../record.ts";
 import { checkSpace } from "../space.ts";
@@ -56,7 +56,7 @@ export async function attachImage(dir: string, signal: AbortSignal): Promise<str
   }
   const device = (await run(["losetup", "--noheadings", "--output", "NAME", "--associated", file], signal)).trim();
   if (!/^\/dev\/loop\d+$/.test(device))
-    throw new SwarmError("FailedPrecondition", `${file} must have exactly one loop device; see "losetup --list"`);
+    throw preconditionError(`${file} must have exactly one loop device; see "losetup --list"`);
   // Otherwise fstrim, which most hosts run weekly, punches holes in the file.
   await writeFile(`/sys/block/${basename(device)}/queue/discard_max_bytes`, "0");
   await run(["losetup", "--direct-io=on", device], signal).catch((error: unknown) => {

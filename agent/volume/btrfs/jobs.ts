@@ -3,7 +3,7 @@
 import { assert } from "../../../proto/base/assert.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
@@ -56,7 +56,7 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
         const volume = copies.find(name);
         const { record } = volume;
         if (kindOf(record) !== "sized")
-          throw new SwarmError("FailedPrecondition", `cannot grow volume ${name}: it was created without a size`);
+          throw preconditionError(`cannot grow volume ${name}: it was created without a size`);
         // A replica takes its size from the home.
         if (isSpare(record)) checkMountable(record);
         const { capacityBytes } = optionsOf({ options: { size: sizeOption(work.value.capacityBytes) } });

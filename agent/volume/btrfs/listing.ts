@@ -1,6 +1,6 @@
 // Lists a volume's snapshots for users, and deletes the kept ones on request.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
 import { kindOf } from "../backends.ts";
 import { copyOf } from "../record.ts";
@@ -42,8 +42,7 @@ export function removeVolumeSnapshot(
         `volume ${name} has no snapshot ${JSON.stringify(id.slice(0, 80))} on this node`,
       );
     if (snapshot.kind !== "kept")
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `snapshot ${id} of volume ${name} is used for replication, and is deleted when it is no longer needed`,
       );
     await pool.delete(snapshot.dir);
@@ -58,7 +57,7 @@ export function removeVolumeSnapshot(
 function find(sized: SizedVolumes, name: string): StoredVolume {
   const volume = sized.deps.copies.find(name);
   if (kindOf(volume.record) === "sized") return volume;
-  throw new SwarmError("FailedPrecondition", `volume ${name} has no snapshots: only volumes with the option size do`);
+  throw preconditionError(`volume ${name} has no snapshots: only volumes with the option size do`);
 }
 
 function idOf({ uuid }: Snapshot): string {

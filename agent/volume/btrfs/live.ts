@@ -1,7 +1,7 @@
 // The life of a volume's writable subvolume: it is created empty or from a snapshot, and ends as a snapshot.
 
 import { chmod } from "node:fs/promises";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import { run } from "./commands.ts";
 import type { Pool } from "./pool.ts";
@@ -24,8 +24,7 @@ export async function deleteLive(pool: Pool, signal: AbortSignal): Promise<void>
 /** Takes a read-only snapshot into the empty directory `to`. */
 export async function snapshotLive(pool: Pool, to: string, signal: AbortSignal): Promise<void> {
   if (await hasNestedSubvolumes(pool.live, signal))
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the volume contains btrfs subvolumes, whose files a snapshot would leave out: replace them with directories (see "btrfs subvolume list -o ${dataIn(pool.live)}")`,
     );
   await pool.withReserve(() => snapshotSubvolume({ from: pool.live, to, isReadOnly: true }, signal), signal);
@@ -61,8 +60,7 @@ export async function promote(pool: Pool, record: VolumeRecord, signal: AbortSig
   const own = snapshots.findLast((each) => state === "retired" && each.kind === "kept" && each.epoch === epoch);
   const source = own ?? snapshots.findLast((each) => each.kind === "received" && each.epoch >= epoch);
   if (source === undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `this node has no complete copy of volume ${record.name}: choose another node, or restore a backup`,
     );
   // A replica has one only after an interrupted promotion, and may have received newer data since.

@@ -1,6 +1,6 @@
 // Pulls one snapshot from the home, into this node's replica or into a staged copy.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type Reason, because } from "../../../proto/base/reason.ts";
 import type { CopyWork, ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
@@ -25,7 +25,7 @@ interface Transfer {
 export function pullReplica(sized: SizedVolumes, run: JobRun, { epoch, lineage }: ReplicateWork): Promise<number> {
   return connected({ sized, run, epoch }, (transfer) => {
     if (lineage === "" || transfer.hello.lineage !== lineage)
-      throw new SwarmError("FailedPrecondition", `node ${run.peerName} sent another volume than the requested one`);
+      throw preconditionError(`node ${run.peerName} sent another volume than the requested one`);
     return intoReplica({ ...transfer, hello: { ...transfer.hello, isReplicated: true } }, { returnsRoom: true });
   });
 }

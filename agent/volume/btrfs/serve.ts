@@ -2,7 +2,7 @@
 
 import type { Duplex } from "node:stream";
 import { assert } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { kindOf } from "../backends.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
@@ -50,8 +50,7 @@ function checkSource(
   wanted: { readonly epoch: number; readonly lineage: string | undefined },
 ): void {
   const { epoch, lineage } = copyOf(record);
-  const refuse = (reason: string): SwarmError =>
-    new SwarmError("FailedPrecondition", `cannot send volume ${record.name}: ${reason}`);
+  const refuse = (reason: string): SwarmError => preconditionError(`cannot send volume ${record.name}: ${reason}`);
   if (kindOf(record) !== "sized") throw refuse("it has no size on this node");
   if (isSpare(record)) checkMountable(record);
   if (lineage !== (wanted.lineage ?? lineage)) throw refuse("the copy on this node is unrelated to the requested one");

@@ -4,7 +4,7 @@
 import type { Duplex, Writable } from "node:stream";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../record.ts";
 import { UUID } from "./subvolumes.ts";
@@ -134,5 +134,5 @@ function isTexts(value: unknown): value is Texts {
 }
 
 function malformed(): SwarmError {
-  return new SwarmError("InvalidArgument", "the other node sent a malformed message about the volume");
+  return invalid("the other node sent a malformed message about the volume");
 }

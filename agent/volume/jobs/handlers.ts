@@ -1,7 +1,7 @@
 // The handler for each kind of volume job. Each is loaded when its first job arrives.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
@@ -45,7 +45,7 @@ export function jobHandlers(deps: JobDeps): (job: VolumeJob) => Promise<JobHandl
     const kind = work?.$case === "copy" && work.value.sized ? "sizedCopy" : work?.$case;
     const load = kind && LOADERS[kind];
     if (kind === undefined || load === undefined)
-      return Promise.reject(new SwarmError("FailedPrecondition", "this node cannot run the volume job; upgrade it"));
+      return Promise.reject(preconditionError("this node cannot run the volume job; upgrade it"));
     const handler =
       loaded.get(kind) ??
       load(deps).catch((error: unknown) => {

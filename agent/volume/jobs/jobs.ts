@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
@@ -159,7 +159,7 @@ export class VolumeJobs {
     context.signal.addEventListener("abort", hangUp, { once: true });
     const serve = async (pipe: Duplex, signal: AbortSignal): Promise<void> => {
       const handler = await this.#options.handlerOf(job);
-      if (handler.serve === undefined) throw new SwarmError("InvalidArgument", "the volume job has no peer");
+      if (handler.serve === undefined) throw invalid("the volume job has no peer");
       signal.throwIfAborted();
       await handler.serve(job, pipe, signal);
     };
@@ -185,7 +185,7 @@ export class VolumeJobs {
     const deadline = { clock: this.#options.clock, ms: FIRST_FRAME_MS_MAX, what: "naming the volume job", parent };
     const first = await withDeadline(deadline, (signal) => abortable(requests.next(), signal));
     const jobId = first.done === true ? undefined : first.value.jobId;
-    if (jobId === undefined) throw new SwarmError("InvalidArgument", "the first frame must name a volume job");
+    if (jobId === undefined) throw invalid("the first frame must name a volume job");
     const assigned = await this.#assigned.until(() => this.#assigned.get(jobId), parent);
     if (assigned === undefined)
       throw new SwarmError("NotFound", "it has not received the volume job; check its connection to the managers");

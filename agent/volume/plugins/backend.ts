@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { abortable } from "../../../proto/base/abort.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import { exists } from "../content.ts";
@@ -177,8 +177,5 @@ async function idsOf({ path }: StoredVolume): Promise<readonly string[]> {
 
 function mountpointOf({ record: { driver = "", name } }: StoredVolume, { Mountpoint: dir }: PluginReply): string {
   if (typeof dir === "string" && /^\/[^\0]{0,4094}$/.test(dir) && /[^/.]/.test(dir)) return dir;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `volume plugin ${driver} returned no valid mount point for volume ${name}`,
-  );
+  throw preconditionError(`volume plugin ${driver} returned no valid mount point for volume ${name}`);
 }

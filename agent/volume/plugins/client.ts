@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 
 const MEDIA_TYPE = "application/vnd.docker.plugins.v1.2+json";
 /** Enough for a list of 10,000 volumes. */
@@ -31,7 +31,7 @@ export async function callPlugin(socketPath: string, call: PluginCall, signal: A
   const error = typeof reply?.["Err"] === "string" ? reply["Err"] : "";
   if (status !== 200 || error !== "") {
     const message = (error || text.trim() || `status ${status}`).slice(0, MESSAGE_LENGTH_MAX).replace(/\p{Cc}+/gu, " ");
-    throw new SwarmError("FailedPrecondition", `volume plugin ${driver}: ${method}: ${message}`);
+    throw preconditionError(`volume plugin ${driver}: ${method}: ${message}`);
   }
   if (reply !== undefined) return reply;
   throw new SwarmError("Unavailable", `volume plugin ${driver}: ${method} failed: the response is not a JSON object`);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type ConfinedExit, findProgram, startConfined } from "../../../native/index.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
@@ -108,10 +108,8 @@ export class Restic {
   ): Promise<Outcome> {
     const { command, dirs, repository } = run;
     const { clock, environment, limits = command.limits, path = findProgram("restic"), random } = this.options;
-    if (repository.readOnly === true && command.access === "write")
-      throw new SwarmError("FailedPrecondition", REHEARSAL_WRITES_NOTHING);
-    if (path === undefined)
-      throw new SwarmError("FailedPrecondition", "restic is not installed on this node; run 'apt install restic'");
+    if (repository.readOnly === true && command.access === "write") throw preconditionError(REHEARSAL_WRITES_NOTHING);
+    if (path === undefined) throw preconditionError("restic is not installed on this node; run 'apt install restic'");
     const mounts = [...(command.mounts ?? [])];
     for (const [name, content] of Object.entries(command.files ?? {})) {
       await writeFile(join(dirs.scratch, name), content, { mode: 0o600 });

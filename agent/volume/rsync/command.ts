@@ -7,7 +7,7 @@ import {
   findProgram,
   startConfined,
 } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 
 const COMMON = ["--numeric-ids", "--modify-window=-1"];
@@ -34,7 +34,7 @@ const ERROR_LINES_MAX = 3;
 export function rsyncPath(): string {
   const path = findProgram("rsync");
   if (path !== undefined) return path;
-  throw new SwarmError("FailedPrecondition", 'rsync is not installed on this node; run "apt install rsync"');
+  throw preconditionError('rsync is not installed on this node; run "apt install rsync"');
 }
 
 export interface CopyTarget {
@@ -99,5 +99,5 @@ export function checkExit(exit: ConfinedExit, { final }: { readonly final: boole
   if (code === 0 || (!final && PARTIAL.includes(code) && !isLasting)) return;
   const lines = stderr.split("\n").filter((line) => line !== "" && !line.startsWith("rsync error:"));
   const reason = sanitizeLine(lines.slice(-ERROR_LINES_MAX).join("; ")).replaceAll(/"\/(from|to)\//g, '"');
-  throw new SwarmError("FailedPrecondition", `rsync failed with status ${code}${reason === "" ? "" : `: ${reason}`}`);
+  throw preconditionError(`rsync failed with status ${code}${reason === "" ? "" : `: ${reason}`}`);
 }

@@ -2,7 +2,7 @@
 // the volume's size. Each frame is a 32-bit length and that many bytes. The target trusts none of it.
 
 import type { Readable, Writable } from "node:stream";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { TreeSize } from "./mirror.ts";
 
 /** It has no driver options, because they could mount any path of the target's host. */
@@ -53,7 +53,7 @@ export async function* readManifest(pipe: Readable): AsyncGenerator<Buffer, void
   for (let frame = await readFrame(pipe); frame.length > 0; frame = await readFrame(pipe)) {
     bytes += frame.length;
     if (bytes > MANIFEST_BYTES_MAX)
-      throw new SwarmError("FailedPrecondition", "the volume has too many files for rsync; use a volume with a size");
+      throw preconditionError("the volume has too many files for rsync; use a volume with a size");
     yield frame;
   }
 }
@@ -117,7 +117,7 @@ function isLabels(value: unknown): value is Record<string, string> {
 }
 
 function invalidMessage(what: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `the source node sent an invalid ${what}; check that it is up to date`);
+  return preconditionError(`the source node sent an invalid ${what}; check that it is up to date`);
 }
 
 function closed(): SwarmError {

@@ -1,11 +1,11 @@
 // Tells which volumes rsync can copy: named directories on the node's own disk.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { ANONYMOUS_LABEL, type VolumeRecord } from "../record.ts";
 
 export function checkPlain({ driver, labels, name, options }: Omit<VolumeRecord, "containerId">): void {
   const reject = (reason: string): never => {
-    throw new SwarmError("FailedPrecondition", `cannot copy volume ${name}: ${reason}`);
+    throw preconditionError(`cannot copy volume ${name}: ${reason}`);
   };
   if (driver !== undefined) reject(`the plugin ${driver} stores its data`);
   if (Object.hasOwn(options, "device")) reject("it is a mounted file system, whose data is stored elsewhere");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { scanTree, syncFileSystem } from "../../../native/index.ts";
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import type { VolumeCopies } from "../types.ts";
@@ -57,8 +57,7 @@ async function sendPass({ copies, name, pipe, work }: Sending, signal: AbortSign
   await abortable(sent, signal);
   if (!work.final) return;
   if (!(await isUnchanged(dir, totals, signal)))
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `volume ${name} changed after its containers had stopped; stop the process that writes to ${dir}`,
     );
   checkCurrent(copies.find(name).record, work);
@@ -67,8 +66,7 @@ async function sendPass({ copies, name, pipe, work }: Sending, signal: AbortSign
 function checkCurrent(record: VolumeRecord, work: CopyWork): void {
   const { epoch, state } = copyOf(record);
   if (epoch === work.epoch && (state === "sealed" || (state === "active" && !work.final))) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `the source's copy of volume ${record.name} is ${state} at epoch ${epoch}, which is not the copy to move (epoch ${work.epoch}); check "tsswarm volume ls --cluster"`,
   );
 }

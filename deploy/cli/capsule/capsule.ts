@@ -1,7 +1,7 @@
 // `tsswarm capsule`: shows the records that nodes retain of exited tasks.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { CapsulesRequest, NodeCapsule } from "../../../proto/gen/control.ts";
 import { type Context, warn } from "../context.ts";
@@ -68,10 +68,10 @@ function parseCapsuleFilters(
   const wanted = { task: "", service: "", nodeRef: "" };
   for (const { key, values } of filtersOf(filter)) {
     const [value = ""] = values;
-    if (values.length !== 1) throw new SwarmError("InvalidArgument", `filter ${key} takes one value`);
+    if (values.length !== 1) throw invalid(`filter ${key} takes one value`);
     if (key === "task" || key === "service") wanted[key] = value;
     else if (key === "node") wanted.nodeRef = value;
-    else throw new SwarmError("InvalidArgument", `invalid filter '${key}': must be service, node or task`);
+    else throw invalid(`invalid filter '${key}': must be service, node or task`);
   }
   return wanted;
 }

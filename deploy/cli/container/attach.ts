@@ -2,7 +2,7 @@
 // exit code.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { DetachKeys } from "../../docker/json/detach-keys.ts";
 import type { ContainerDetails } from "../../docker/json/responses.ts";
 import type { Hijacked } from "../../client/api/containers.ts";
@@ -51,7 +51,7 @@ export function addAttach(command: Command, context: Context): void {
     .action(async (ref: string, flags: AttachFlags & { stdin: boolean }) => {
       const details = await (await context.containers()).inspect(ref);
       const hindrance = attachBlocker(details.State);
-      if (hindrance !== undefined) throw new SwarmError("FailedPrecondition", `cannot attach to a ${hindrance}`);
+      if (hindrance !== undefined) throw preconditionError(`cannot attach to a ${hindrance}`);
       await attachAndWait(context, { ...flags, ...attachmentTo(details, flags), starts: false });
     });
 }

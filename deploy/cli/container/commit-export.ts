@@ -1,7 +1,7 @@
 // `tsswarm commit` and `tsswarm export`, which save a container's files as an image or an archive.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { saveArchive } from "../archive-file.ts";
 import { type Context, print } from "../context.ts";
 import { addSwitch, collect } from "../options.ts";
@@ -22,8 +22,7 @@ export function addCommit(command: Command, context: Context): void {
     .option("-m, --message <string>", "Commit message")
     .action(
       async (container: string, name: string | undefined, { author, change, message, pause = true }: CommitFlags) => {
-        if (name?.includes("@") === true)
-          throw new SwarmError("InvalidArgument", "refusing to create a tag with a digest reference");
+        if (name?.includes("@") === true) throw invalid("refusing to create a tag with a digest reference");
         const [, repo = name, tag] = /^(.*):([^/]*)$/.exec(name ?? "") ?? [];
         const options = { repo, tag, author, changes: change, comment: message, pause };
         print(context, await (await context.containers()).commit(container, options));

@@ -2,7 +2,7 @@
 
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { SwarmError, errorText, hasErrno, hasReason } from "../../../proto/base/errors.ts";
+import { errorText, hasErrno, hasReason, invalid } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { pullImage } from "../image/pull.ts";
 import { parseImageArgument } from "../image/transfer.ts";
@@ -19,8 +19,7 @@ export async function createContainer(context: Context, wanted: CreateArguments)
   const { cidfile = "" } = wanted.flags;
   if (cidfile === "") return create(context, wanted);
   await writeFile(cidfile, "", { flag: "wx" }).catch((error: unknown) => {
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       hasErrno(error, "EEXIST")
         ? `container ID file found, make sure the other container isn't running or delete ${cidfile}`
         : `failed to create the container ID file: ${errorText(error)}`,

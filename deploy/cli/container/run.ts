@@ -1,7 +1,7 @@
 // `tsswarm run` and `tsswarm start`.
 
 import type { Command } from "commander";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { reasonFields } from "../../../proto/base/reason.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { checkTerminal } from "../terminal.ts";
@@ -62,8 +62,7 @@ export function addStart(command: Command, context: Context): void {
     .action(async (refs: readonly string[], flags: AttachFlags & { attach?: boolean; interactive?: boolean }) => {
       const stdin = flags.interactive === true;
       if (flags.attach !== true && !stdin) return changeEach(context, refs, { change: "start" });
-      if (refs.length > 1)
-        throw new SwarmError("InvalidArgument", "you cannot start and attach multiple containers at once");
+      if (refs.length > 1) throw invalid("you cannot start and attach multiple containers at once");
       const details = await (await context.containers()).inspect(refs[0] ?? "");
       return attachAndWait(context, { ...flags, ...attachmentTo(details, { stdin }), starts: true });
     });

@@ -1,7 +1,7 @@
 // `top`: lists a container's processes. `tsswarm top` without a container shows the cluster's nodes and services.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { table } from "../../client/describe/table.ts";
 import { parseSort } from "../stats/sort.ts";
@@ -24,10 +24,7 @@ export function addTop(command: Command, context: Context): void {
     .action(async (ref: string | undefined, words: readonly string[], flags: TopFlags) => {
       if (ref === undefined) return (await import("../stats/top.ts")).showTop(context, flags);
       if (flags.sort !== undefined)
-        throw new SwarmError(
-          "InvalidArgument",
-          "--sort applies to nodes and services: put ps options after the container",
-        );
+        throw invalid("--sort applies to nodes and services: put ps options after the container");
       const top = await (await context.containers()).top(ref, words.join(" "));
       context.stdout.write(table([top.Titles, ...top.Processes]));
     });

@@ -1,7 +1,7 @@
 // `tsswarm context`: the subcommands that list, select and remove saved contexts.
 
 import type { Command } from "commander";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type ListOptions, type Row, printList } from "../format/list.ts";
@@ -105,11 +105,10 @@ export function addContext(command: Command, context: Context): void {
 }
 
 async function remove(env: Env, name: string, force: boolean): Promise<void> {
-  if (name === DEFAULT_CONTEXT) throw new SwarmError("InvalidArgument", `context "${name}" cannot be removed`);
+  if (name === DEFAULT_CONTEXT) throw invalid(`context "${name}" cannot be removed`);
   if (!hasContext(env, name) && !force) throw new SwarmError("NotFound", `context "${name}" does not exist`);
   const isCurrent = savedContext(env) === name;
-  if (isCurrent && !force)
-    throw new SwarmError("FailedPrecondition", `context "${name}" is in use, set -f flag to force remove`);
+  if (isCurrent && !force) throw preconditionError(`context "${name}" is in use, set -f flag to force remove`);
   await removeContext(env, name);
   if (isCurrent) await useContext(env, DEFAULT_CONTEXT);
 }

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { TAR_END, memberBlocks } from "../../../proto/base/tar-blocks.ts";
 import { saveArchive } from "../archive-file.ts";
 import { type Context, warn } from "../context.ts";
@@ -33,10 +33,7 @@ export function addExport(command: Command, context: Context): void {
 function dockerArchive(name: string, { description, endpoints, tls }: StoredContext): Buffer {
   const endpoint = parseEndpoint(endpoints[0] ?? "");
   if (endpoint.kind === "unix")
-    throw new SwarmError(
-      "FailedPrecondition",
-      `context "${name}" is a local socket: point docker at the daemon's docker.sock instead`,
-    );
+    throw preconditionError(`context "${name}" is a local socket: point docker at the daemon's docker.sock instead`);
   // Docker's default port is that of plain HTTP.
   const host = endpoint.kind === "tcp" ? endpoint.url.replace(/(:\d+)?\/?$/, `:${endpoint.port}`) : endpoint.url;
   const meta = {

@@ -2,7 +2,7 @@
 
 import { createInterface } from "node:readline";
 import { aborted, childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import type { Access } from "../../dashboard/server/access.ts";
 import { type Dashboard, openDashboard } from "../../dashboard/server/dashboard.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -36,8 +36,7 @@ async function checkManager(source: Source, parent: AbortSignal): Promise<void> 
   const check = childSignal(parent);
   try {
     if (await (await source.connect(check.signal).system()).isManager()) return;
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       'this node is not a manager: run the dashboard on a manager, select one with --context, or create a cluster with "tsswarm swarm init"',
     );
   } finally {

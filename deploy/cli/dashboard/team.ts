@@ -1,7 +1,7 @@
 // `tsswarm dashboard --link` and `--ca`: signing in to the dashboard that a manager serves.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { CreateDashboardLinkResponse } from "../../../proto/gen/local.ts";
 import { isFromDaemon } from "../../client/errors.ts";
@@ -54,7 +54,7 @@ async function requestFromEach(stored: StoredContext, parent: AbortSignal): Prom
       attempt.release();
     }
   }
-  throw new SwarmError("FailedPrecondition", ["no manager serves the dashboard:", ...problems].join("\n  "));
+  throw preconditionError(["no manager serves the dashboard:", ...problems].join("\n  "));
 }
 
 function contextOf(target: Target): StoredContext {

@@ -1,7 +1,7 @@
 // Runs a command in a running task on any node, through a manager.
 
 import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import { type Context, warn, writeAll } from "../context.ts";
 import { variablesOf } from "../options.ts";
@@ -20,8 +20,7 @@ export async function execInTask(context: Context, request: ExecRequest): Promis
   const tty = flags.tty === true;
   const interactive = flags.interactive === true;
   if (flags.detach === true || flags.privileged === true || flags.detachKeys !== undefined)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       "--detach, --detach-keys and --privileged are for containers: run `tsswarm ps` on the task's node to find its container",
     );
   const control = await context.control();

@@ -1,6 +1,6 @@
 // Formats a list like Docker: as a table, only IDs with -q, or one template or JSON line per row.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { type Template, compileTemplate } from "../../../proto/base/template.ts";
 import { type Context, printable } from "../context.ts";
 import { table } from "../../client/describe/table.ts";
@@ -69,8 +69,7 @@ function checkFields(fields: Template["fields"], row: object | undefined): void 
   const wrong = fields.find(([name]) => name !== undefined && row !== undefined && !Object.hasOwn(row, name));
   if (wrong === undefined) return;
   const known = Object.keys(row ?? {}).map((name) => `.${name}`);
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `template parsing error: can't evaluate field ${wrong[0] ?? ""}: available fields are ${known.join(", ")}`,
   );
 }

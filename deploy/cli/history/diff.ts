@@ -1,7 +1,7 @@
 // `tsswarm diff`: shows cluster changes with --since, or a container's changed files like Docker.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { TIMESTAMP_EXAMPLES, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { ObjectDiff } from "../../../proto/gen/past.ts";
@@ -36,10 +36,7 @@ async function showChanges(context: Context, since: string, { format, until }: F
   const untilMs = until === undefined ? undefined : parsePastTime(until, { name: "until", nowMs });
   const endMs = untilMs ?? nowMs;
   if (endMs < sinceMs)
-    throw new SwarmError(
-      "InvalidArgument",
-      `--until (${printTimestamp(endMs)}) is before --since (${printTimestamp(sinceMs)})`,
-    );
+    throw invalid(`--until (${printTimestamp(endMs)}) is before --since (${printTimestamp(sinceMs)})`);
   const show = formatOf(format);
   const local = await context.local();
   for await (const { objects, source } of local.diffPast({ sinceMs, untilMs }, { signal: context.signal })) {

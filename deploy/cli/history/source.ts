@@ -1,6 +1,6 @@
 // Shared by history queries: time parsing, and notices about how complete the answer is.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseTimestamp, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
 import type { PastSource } from "../../../proto/gen/past.ts";
 import { type Context, warn } from "../context.ts";
@@ -9,8 +9,7 @@ import { type Context, warn } from "../context.ts";
 export function parsePastTime(text: string, flag: { readonly name: string; readonly nowMs: number }): number {
   const atMs = Math.round(parseTimestamp(text, flag));
   if (atMs <= flag.nowMs) return atMs;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `invalid value for "${flag.name}": ${text}: that is in the future; it is ${printTimestamp(flag.nowMs)} now`,
   );
 }

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import type { Command } from "commander";
-import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, invalid } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload, type ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { demoImage } from "../../lab/demo-image.ts";
@@ -22,13 +22,10 @@ export function addLoad(command: Command, context: Context): void {
     .option("--demo", "Load the images that come with tsswarm (tsswarm/demo:1 and :2)")
     .action(async (options: { input?: string; quiet?: boolean; demo?: boolean }) => {
       if (options.demo === true && options.input !== undefined)
-        throw new SwarmError("InvalidArgument", "--demo and --input cannot be used together");
+        throw invalid("--demo and --input cannot be used together");
       const file = options.demo === true ? demoImage() : options.input;
       if (file === undefined && context.stdin.isTTY === true) {
-        throw new SwarmError(
-          "InvalidArgument",
-          "requested load from stdin, but stdin is a terminal; specify a file with -i",
-        );
+        throw invalid("requested load from stdin, but stdin is a terminal; specify a file with -i");
       }
       const local = await context.local();
       const upload = await uploadOf(context, { file, header: { reference: "", changes: [], message: "" } });
@@ -106,8 +103,7 @@ async function* withUploadProgress(
 
 async function mustBeFile(path: string): Promise<void> {
   try {
-    if ((await stat(path)).isDirectory())
-      throw new SwarmError("InvalidArgument", `${path} is a directory; a tar archive is needed`);
+    if ((await stat(path)).isDirectory()) throw invalid(`${path} is a directory; a tar archive is needed`);
   } catch (error) {
     if (error instanceof SwarmError) throw error;
     const isMissing = hasErrno(error, "ENOENT");

@@ -1,6 +1,6 @@
 // Validates --platform values such as "linux/arm/v7". A node stores each image for only one platform.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { checkImagePlatform } from "../../docker/json/image.ts";
 import type { Context } from "../context.ts";
 
@@ -9,10 +9,7 @@ export const ONE_PLATFORM = "a node stores each image for only one platform";
 /** Throws InvalidArgument for a malformed platform. */
 export function checkPlatform(text: string): void {
   if (!/^[\w.-]+(?:\/[\w.-]+){0,2}$/.test(text))
-    throw new SwarmError(
-      "InvalidArgument",
-      `${JSON.stringify(text)}: it must be os[/arch[/variant]], such as linux/amd64`,
-    );
+    throw invalid(`${JSON.stringify(text)}: it must be os[/arch[/variant]], such as linux/amd64`);
 }
 
 /** Throws NotFound if a local image has a different platform. */

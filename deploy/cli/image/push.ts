@@ -1,7 +1,7 @@
 // `tsswarm image push`.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { collect, validatedBy } from "../options.ts";
 import { storedCredentials } from "../registry/stored-credentials.ts";
@@ -20,7 +20,7 @@ export function addPush(command: Command, context: Context): void {
     .option("--node <node>", "Target node for --to-nodes (default all nodes that are up)", collect)
     .action(async (text: string, options: TransferOptions & { toNodes?: boolean; node?: readonly string[] }) => {
       const { node: nodes = [], toNodes = false } = options;
-      if (nodes.length > 0 && !toNodes) throw new SwarmError("InvalidArgument", "--node requires --to-nodes");
+      if (nodes.length > 0 && !toNodes) throw invalid("--node requires --to-nodes");
       if (toNodes) {
         await pushToNodes(context, text, { nodes, quiet: options.quiet === true });
         return;
@@ -32,7 +32,7 @@ export function addPush(command: Command, context: Context): void {
 
 export async function pushImage(context: Context, text: string, options: TransferOptions): Promise<void> {
   const name = parseImageArgument(context, text, options);
-  if (name.digest !== undefined) throw new SwarmError("InvalidArgument", "cannot push a digest reference");
+  if (name.digest !== undefined) throw invalid("cannot push a digest reference");
   const { allTags = false, platform, quiet = false } = options;
   await requirePlatform(context, platform, [text]);
   const login = await storedCredentials(context, name.domain);

@@ -1,6 +1,6 @@
 // `tsswarm image push --to-nodes`: copies a local image to other nodes, so that tasks there start without a pull.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { SendImageMessage } from "../../../proto/gen/control.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -18,14 +18,12 @@ export async function pushToNodes(context: Context, ref: string, { nodes, quiet 
   const { image } = await (await context.local()).inspectImage({ ref }, { signal });
   if (image === undefined) throw new SwarmError("NotFound", `No such image: ${ref}`);
   if (image.digest === "")
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `image ${ref} has no digest because an older tsswarm version loaded it, so it cannot be sent to other nodes: load it again`,
     );
   // Other nodes need a name, because an ID is only valid locally.
   const name = image.tags.find((tag) => tag === ref || tag === `${ref}:latest`) ?? image.tags[0];
-  if (name === undefined)
-    throw new SwarmError("FailedPrecondition", `image ${ref} has no name: add one with tsswarm image tag`);
+  if (name === undefined) throw preconditionError(`image ${ref} has no name: add one with tsswarm image tag`);
   const control = await context.control();
   const screen = new Screen(context);
   const latest = new Map<string, SendImageMessage>();

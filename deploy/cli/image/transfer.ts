@@ -1,7 +1,7 @@
 // Shared by pull and push: image name parsing, content trust flags and progress display.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { type ImageReference, fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { type Context, print } from "../context.ts";
@@ -28,8 +28,7 @@ function rejectContentTrust({ env }: Context, { disableContentTrust }: TransferO
   const isWanted =
     disableContentTrust === undefined ? /^(1|t|true)$/i.test(env["DOCKER_CONTENT_TRUST"] ?? "") : !disableContentTrust;
   if (isWanted)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "image signature verification is not supported: unset DOCKER_CONTENT_TRUST or pass --disable-content-trust to continue without it",
     );
 }
@@ -39,8 +38,7 @@ export function parseImageArgument(context: Context, text: string, options: Tran
   rejectContentTrust(context, options);
   const reference = parseImageReference(text);
   const isBare = reference.digest === undefined && !text.slice(text.lastIndexOf("/") + 1).includes(":");
-  if (options.allTags === true && !isBare)
-    throw new SwarmError("InvalidArgument", "tag can't be used with --all-tags/-a");
+  if (options.allTags === true && !isBare) throw invalid("tag can't be used with --all-tags/-a");
   if (options.allTags === true) return { ...reference, tag: undefined };
   if (isBare && options.quiet !== true) print(context, "Using default tag: latest");
   return reference;

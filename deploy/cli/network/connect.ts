@@ -1,7 +1,7 @@
 // `tsswarm network connect` and `disconnect`. A local container is connected while it runs. On a manager, a service
 // with that name takes precedence, and its tasks are replaced as in an update.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { labelsOf } from "../options.ts";
 import { runUpdate } from "../service/update.ts";
@@ -29,10 +29,7 @@ export async function connect(context: Context, { network, target }: Pair, optio
     return;
   }
   if ((link ?? driverOpt ?? gwPriority) !== undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      `--link, --driver-opt and --gw-priority are for containers, and ${target} is a service`,
-    );
+    throw invalid(`--link, --driver-opt and --gw-priority are for containers, and ${target} is a service`);
   const fields = [
     `name=${network}`,
     ...alias.map((name) => `alias=${name}`),
@@ -51,10 +48,8 @@ export async function disconnect(
 }
 
 function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], link }: ConnectOptions): object {
-  if (ip.length > 1 || ip6.length > 1)
-    throw new SwarmError("InvalidArgument", "a container can have only one --ip and one --ip6 per network");
-  if (!/^-?\d+$/.test(gwPriority))
-    throw new SwarmError("InvalidArgument", `invalid --gw-priority "${gwPriority}": must be an integer`);
+  if (ip.length > 1 || ip6.length > 1) throw invalid("a container can have only one --ip and one --ip6 per network");
+  if (!/^-?\d+$/.test(gwPriority)) throw invalid(`invalid --gw-priority "${gwPriority}": must be an integer`);
   return {
     Aliases: alias,
     Links: link,

@@ -1,6 +1,6 @@
 // `tsswarm network create`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { covers, parseCidr, parseIpRange } from "../../../proto/base/ip.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { ipamOptionsOf } from "../../../proto/model/network/options.ts";
@@ -27,10 +27,7 @@ export interface CreateOptions {
 export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
   const { scope = "swarm" } = options;
   if (!["swarm", "local", ""].includes(scope))
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid --scope "${scope}": must be swarm (all nodes) or local (this node only)`,
-    );
+    throw invalid(`invalid --scope "${scope}": must be swarm (all nodes) or local (this node only)`);
   return {
     ...NetworkSpec.create({ name }),
     driver: options.driver ?? "",
@@ -57,7 +54,7 @@ export async function createNetwork(context: Context, name: string, options: Cre
 /** Assigns each range and gateway to the subnet that contains it. */
 function subnetsOf({ gateway = [], ipRange = [], subnet = [] }: CreateOptions): readonly IpamConfig[] {
   if (subnet.length === 0 && gateway.length + ipRange.length > 0)
-    throw new SwarmError("InvalidArgument", "every ip-range or gateway must have a corresponding subnet");
+    throw invalid("every ip-range or gateway must have a corresponding subnet");
   const configs = subnet.map((text) => ({ subnet: text, ipRange: "", gateway: "" }));
   const place = (text: string, field: "gateway" | "ipRange"): void => {
     const range = parseIpRange(text);
@@ -66,10 +63,9 @@ function subnetsOf({ gateway = [], ipRange = [], subnet = [] }: CreateOptions): 
       return whole !== undefined && range !== undefined && covers(whole, range);
     });
     const what = field === "gateway" ? "gateway" : "range";
-    if (found === undefined) throw new SwarmError("InvalidArgument", `no matching subnet for ${what} ${text}`);
+    if (found === undefined) throw invalid(`no matching subnet for ${what} ${text}`);
     if (found[field] !== "")
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `cannot configure multiple ${what}s (${found[field]}, ${text}) on the same subnet (${found.subnet})`,
       );
     found[field] = text;

@@ -1,6 +1,6 @@
 // `tsswarm node update`, `promote` and `demote`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { HELD_KEY_ADVICE } from "../../../proto/model/ca-rotation.ts";
 import { type NodeUpdate, setNodeRole, updateNode } from "../../client/operations/node/update.ts";
@@ -40,5 +40,5 @@ export function changeRoles(context: Context, refs: readonly string[], role: "ma
 export function roleOf(text: string): NodeRole {
   if (text === "worker") return NodeRole.WORKER;
   if (text === "manager") return NodeRole.MANAGER;
-  throw new SwarmError("InvalidArgument", `invalid role "${text}", only worker and manager are supported`);
+  throw invalid(`invalid role "${text}", only worker and manager are supported`);
 }

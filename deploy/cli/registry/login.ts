@@ -1,7 +1,7 @@
 // `tsswarm login`: prompts for credentials, has the daemon verify them with the registry, and stores them like Docker.
 
 import type { Command } from "commander";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { configPath } from "../../docker/credentials/config-file.ts";
 import { storeCredentials } from "../../docker/credentials/credentials.ts";
@@ -58,7 +58,7 @@ async function logIn(context: Context, registry: string, options: LoginOptions):
 /** Throws InvalidArgument. */
 function checkOptions({ password, passwordStdin, username }: LoginOptions): void {
   const refuse = (why: string): never => {
-    throw new SwarmError("InvalidArgument", why);
+    throw invalid(why);
   };
   if (passwordStdin === true && password !== undefined)
     refuse("--password and --password-stdin are mutually exclusive");
@@ -74,14 +74,13 @@ async function piped({ stdin }: Context): Promise<string> {
   for await (const piece of stdin as AsyncIterable<Buffer | string>) {
     const bytes = Buffer.from(piece);
     length += bytes.length;
-    if (length > SECRET_BYTES_MAX)
-      throw new SwarmError("InvalidArgument", `the password is longer than ${SECRET_BYTES_MAX} bytes`);
+    if (length > SECRET_BYTES_MAX) throw invalid(`the password is longer than ${SECRET_BYTES_MAX} bytes`);
     pieces.push(bytes);
   }
   const secret = Buffer.concat(pieces)
     .toString("utf8")
     .replace(/\r?\n$|\r$/, "");
-  if (secret.trim() === "") throw new SwarmError("InvalidArgument", "password is empty");
+  if (secret.trim() === "") throw invalid("password is empty");
   return secret;
 }
 
@@ -111,20 +110,17 @@ async function promptForCredentials(context: Context, asking: PromptDefaults): P
   const { before = "", registry } = asking;
   let { password = "", username = "" } = asking;
   if ((username === "" || password === "") && context.stdin.isTTY !== true)
-    throw new SwarmError(
-      "InvalidArgument",
-      "cannot perform an interactive login from a non TTY device: use --username and --password-stdin",
-    );
+    throw invalid("cannot perform an interactive login from a non TTY device: use --username and --password-stdin");
   if (username === "") {
     if (registry === HUB) print(context, HUB_HINT);
     const typed = await promptLine(context, before === "" ? "Username: " : `Username (${before}): `, {
       isHidden: false,
     });
     username = typed.trim() || before;
-    if (username === "") throw new SwarmError("InvalidArgument", "username is required");
+    if (username === "") throw invalid("username is required");
   }
   if (password === "") password = await promptLine(context, "Password: ", { isHidden: true });
-  if (password === "") throw new SwarmError("InvalidArgument", "password is required");
+  if (password === "") throw invalid("password is required");
   return RegistryLogin.create({ registry, username, password });
 }
 

@@ -1,6 +1,6 @@
 // Prompts for a line on the terminal, optionally without echo.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 
 const LENGTH_MAX = 65_536;
@@ -42,7 +42,7 @@ export function promptLine(
       for (const letter of end < 0 ? letters : letters.slice(0, end))
         typed = ERASE.has(letter) ? Array.from(typed).slice(0, -1).join("") : typed + letter;
       if (typed.length > LENGTH_MAX) {
-        settle(() => reject(new SwarmError("InvalidArgument", `more than ${LENGTH_MAX} characters were typed`)));
+        settle(() => reject(invalid(`more than ${LENGTH_MAX} characters were typed`)));
       } else if (letters[end] === INTERRUPT) {
         settle(() => reject(new SwarmError("Cancelled", "interrupted")));
       } else if (end >= 0) {

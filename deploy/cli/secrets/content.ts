@@ -2,7 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { type SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 
@@ -16,11 +16,10 @@ export async function readContent(
   { bytesMax, what }: { readonly what: string; readonly bytesMax: number },
 ): Promise<Buffer> {
   if (path === undefined && stdin.isTTY === true)
-    throw new SwarmError("InvalidArgument", `specify the file that contains the ${what}, or - to read it from STDIN`);
+    throw invalid(`specify the file that contains the ${what}, or - to read it from STDIN`);
   keepOutOfCoreFiles();
   const isStdin = path === undefined || path === "-";
-  const failure = (why: string): SwarmError =>
-    new SwarmError("InvalidArgument", `error reading from ${isStdin ? "STDIN" : path}: ${why}`);
+  const failure = (why: string): SwarmError => invalid(`error reading from ${isStdin ? "STDIN" : path}: ${why}`);
   const pieces: Buffer[] = [];
   let sizeBytes = 0;
   try {

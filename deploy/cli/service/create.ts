@@ -1,6 +1,6 @@
 // `tsswarm service create`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
@@ -40,8 +40,7 @@ export async function runCreate(
   request: { readonly image: string; readonly args: readonly string[]; readonly given: FlagValues },
 ): Promise<void> {
   const { given } = request;
-  if (given["name"] === "")
-    throw new SwarmError("InvalidArgument", "--name must not be empty; omit it to generate a name");
+  if (given["name"] === "") throw invalid("--name must not be empty; omit it to generate a name");
   const { spec, warnings } = withSupportedLogs(createSpec({ ...request, shell: context.env }), given);
   for (const warning of warnings) warn(context, warning);
   const create = { ...changeOptions(context, given), spec };

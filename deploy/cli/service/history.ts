@@ -1,6 +1,6 @@
 // `tsswarm service history` and `service diff`: lists a service's revisions and compares them.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import {
   type NormalizedRevision,
@@ -48,7 +48,7 @@ export async function serviceDiff(context: Context, ref: string, numbers: readon
     parseIntegerFlag(text, { flag: "the revision", min: 1, max: REVISION_MAX }),
   );
   if (from === undefined || to === undefined)
-    throw new SwarmError("FailedPrecondition", `service ${ref} has only one revision, so there is nothing to compare`);
+    throw preconditionError(`service ${ref} has only one revision, so there is nothing to compare`);
   const named = await networkNameResolver(context);
   const specOf = (number: number): NormalizedServiceSpec => named(find(revisions, { ref, number }).spec);
   const lines = specDifferences(specOf(from), specOf(to));

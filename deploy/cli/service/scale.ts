@@ -1,6 +1,6 @@
 // `tsswarm service scale`: sets the number of replicas of one or more services.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ConvergeRequest } from "../../client/operations/service/progress/tracker.ts";
 import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
@@ -12,8 +12,7 @@ import { showProgress } from "./progress.ts";
 /** Parses "web=3". Throws InvalidArgument. */
 function parseScale(text: string): ScaleRequest {
   const at = text.indexOf("=");
-  if (at <= 0)
-    throw new SwarmError("InvalidArgument", `invalid scale specifier '${text}': it must be SERVICE=REPLICAS`);
+  if (at <= 0) throw invalid(`invalid scale specifier '${text}': it must be SERVICE=REPLICAS`);
   const ref = text.slice(0, at);
   const flag = `the replicas of ${ref}`;
   return { ref, replicas: parseIntegerFlag(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };

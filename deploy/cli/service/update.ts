@@ -1,6 +1,6 @@
 // `tsswarm service update`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
@@ -36,7 +36,7 @@ export async function runUpdate(context: Context, ref: string, requested: FlagVa
   const given = await withNetworkIds(context, requested);
   const { force, image, plan, quiet, rollback } = given;
   if (rollback === true && Object.keys(given).some((name) => !WITH_ROLLBACK.includes(name)))
-    throw new SwarmError("InvalidArgument", "other flags may not be combined with --rollback");
+    throw invalid("other flags may not be combined with --rollback");
   let shown: readonly string[] = [];
   const request: UpdateRequest = {
     ...changeOptions(context, given),
@@ -66,7 +66,7 @@ function requestedCanary(given: FlagValues): Pick<UpdateRequest, "canary" | "tra
   const tasks = typeof canary === "string" ? { canary: parseCanary(canary) } : {};
   if (typeof canaryTraffic !== "string") {
     if (canaryDuration === undefined) return tasks;
-    throw new SwarmError("InvalidArgument", "--canary-duration needs --canary-traffic, such as --canary-traffic 5%");
+    throw invalid("--canary-duration needs --canary-traffic, such as --canary-traffic 5%");
   }
   const trafficCanary = {
     share: parseShare(canaryTraffic),
@@ -78,5 +78,5 @@ function requestedCanary(given: FlagValues): Pick<UpdateRequest, "canary" | "tra
 /** The percent sign is required, because "0.5" could mean half or half a percent. */
 function parseShare(text: string): number {
   if (/^\d+(\.\d+)?%$/.test(text)) return Number.parseFloat(text) / 100;
-  throw new SwarmError("InvalidArgument", `invalid --canary-traffic "${text}": it must be a percentage, such as 5%`);
+  throw invalid(`invalid --canary-traffic "${text}": it must be a percentage, such as 5%`);
 }

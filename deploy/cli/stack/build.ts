@@ -1,6 +1,6 @@
 // `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
 
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { type BuildJob, CACHE_NAMESPACE_ARG } from "../../../proto/model/image/build-job.ts";
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
@@ -22,10 +22,7 @@ export async function buildImages(
   const local = await context.local();
   const info = await local.info({}, { signal });
   if (!info.isManager)
-    throw new SwarmError(
-      "FailedPrecondition",
-      'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"',
-    );
+    throw preconditionError('This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
   for (const { service, image: name, job } of builds) {
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
     const { imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output: IMAGE }).catch(

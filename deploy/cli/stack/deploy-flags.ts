@@ -1,7 +1,7 @@
 // The flags of `tsswarm stack deploy` and `stack diff`.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
@@ -44,11 +44,11 @@ function addPlanOptions(command: Command): Command {
 
 function resolveModeOf(text: string): string {
   if (RESOLVE_MODES.includes(text)) return text;
-  throw new SwarmError("InvalidArgument", `it must be one of ${RESOLVE_MODES.join(", ")}`);
+  throw invalid(`it must be one of ${RESOLVE_MODES.join(", ")}`);
 }
 
 function timeoutOf(text: string): number {
   const ms = Math.round(parseDuration(text));
-  if (ms < 1_000) throw new SwarmError("InvalidArgument", "it must be at least 1s");
+  if (ms < 1_000) throw invalid("it must be at least 1s");
   return ms;
 }

@@ -2,7 +2,7 @@
 
 import type { StackSource } from "../../client/operations/stack/load.ts";
 import { STRICT_VARIABLE, parseStrict } from "../../../proto/model/strict.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { splitCommas } from "../../../proto/model/image/build-job.ts";
 import { addAbortSignal } from "node:stream";
 import type { Command } from "commander";
@@ -24,7 +24,7 @@ export function addFileOptions(command: Command, names: readonly Consent[]): Com
   const consentOf = (word: string): Consent => {
     if (word.startsWith(READ_PREFIX) && word !== READ_PREFIX) return `${READ_PREFIX}${word.slice(READ_PREFIX.length)}`;
     const name = names.find((each) => each === word);
-    if (name === undefined) throw new SwarmError("InvalidArgument", `it must be one of ${all.join(", ")}`);
+    if (name === undefined) throw invalid(`it must be one of ${all.join(", ")}`);
     return name;
   };
   return command

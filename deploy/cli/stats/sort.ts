@@ -1,6 +1,6 @@
 // The sort keys of `top`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";
 import { trafficSummary } from "../../../proto/model/monitoring/traffic.ts";
 
@@ -17,5 +17,5 @@ export const SORT_VALUES: Readonly<Record<Sort, (usage: Usage) => number>> = {
 
 export function parseSort(text: string): Sort {
   if (Object.hasOwn(SORT_VALUES, text)) return text as Sort;
-  throw new SwarmError("InvalidArgument", "it must be cpu, memory, connections, requests, errors or latency");
+  throw invalid("it must be cpu, memory, connections, requests, errors or latency");
 }

@@ -1,7 +1,7 @@
 // `tsswarm swarm join-token`: prints the command that joins another host to the cluster.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import { USES_MAX } from "../../../proto/model/stored-join-token.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
@@ -51,12 +51,11 @@ export function addJoinToken(swarm: Command, context: Context): void {
 function lifetimeOf(text: string): number {
   const ns = durationNs(text, "compose");
   if (ns !== undefined) return Math.round(ns / NS_PER_MS);
-  throw new SwarmError("InvalidArgument", `invalid duration "${text}": use a form such as 30m, 1h or 7d`);
+  throw invalid(`invalid duration "${text}": use a form such as 30m, 1h or 7d`);
 }
 
 async function showJoinToken(context: Context, role: string, options: Options): Promise<void> {
-  if (role !== "worker" && role !== "manager")
-    throw new SwarmError("InvalidArgument", `unknown role ${role}: it must be worker or manager`);
+  if (role !== "worker" && role !== "manager") throw invalid(`unknown role ${role}: it must be worker or manager`);
   const isTemporary = (options.expires ?? options.uses ?? options.label) !== undefined;
   const { token, note } = await (isTemporary ? temporaryToken : permanentToken)(context, role, options);
   if (options.quiet === true) {
@@ -69,8 +68,7 @@ async function showJoinToken(context: Context, role: string, options: Options): 
 }
 
 async function temporaryToken(context: Context, role: Role, options: Options): Promise<Shown> {
-  if (options.rotate === true)
-    throw new SwarmError("InvalidArgument", "--rotate cannot be combined with --expires, --uses or --label");
+  if (options.rotate === true) throw invalid("--rotate cannot be combined with --expires, --uses or --label");
   const { expires: lifetimeMs = LIFETIME_MS, uses } = options;
   const { id, token } = await createJoinToken(context, { role, lifetimeMs, uses, labels: labelsOf(options.label) });
   return { token, note: `Created join token ${id}. It cannot be displayed again.` };

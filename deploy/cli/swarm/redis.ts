@@ -1,7 +1,7 @@
 // The Redis flags of `swarm update`. The URL contains a password, so it is never passed on the command line.
 
 import { type Command, Option } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
@@ -55,7 +55,7 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
   const { redisWorkerUrlRm = false, redisWorkerUrlStdin = false } = options;
   if (!redisUrlStdin && !redisWorkerUrlStdin && !redisWorkerUrlRm && (redisCa ?? redisRetention) === undefined)
     return remove ? { remove } : undefined;
-  if (remove) throw new SwarmError("InvalidArgument", "--redis-rm cannot be combined with other --redis flags");
+  if (remove) throw invalid("--redis-rm cannot be combined with other --redis flags");
   const request = {
     remove,
     caPem: redisCa === undefined || redisCa === "" ? redisCa : certificatesIn(redisCa),
@@ -68,7 +68,7 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
 }
 
 function retention(text: string): number {
-  if (/^\d+$/.test(text)) throw new SwarmError("InvalidArgument", `a unit is required, such as ${text}d`);
+  if (/^\d+$/.test(text)) throw invalid(`a unit is required, such as ${text}d`);
   return /^\d{1,6}d$/.test(text) ? Number(text.slice(0, -1)) * DAY_MS : parseDuration(text);
 }
 
@@ -84,7 +84,7 @@ async function readUrls(context: Context, inputs: readonly UrlInput[]): Promise<
       .trim();
     const empty = at === 0 ? "is empty" : "has no second line";
     const flaw = url === "" ? `${empty}: give a URL such as redis://:PASSWORD@HOST:6379` : flawOf(url);
-    if (flaw !== undefined) throw new SwarmError("InvalidArgument", `${flag}: the input ${flaw}`);
+    if (flaw !== undefined) throw invalid(`${flag}: the input ${flaw}`);
     return url;
   });
 }
@@ -100,7 +100,6 @@ async function readAll(context: Context, inputs: readonly UrlInput[]): Promise<B
 function certificatesIn(path: string): string {
   const text = decodeTextFile(readBounded(path)).lines.join("\n");
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
-  if (found === null)
-    throw new SwarmError("InvalidArgument", `--redis-ca ${path} contains no certificate in PEM format`);
+  if (found === null) throw invalid(`--redis-ca ${path} contains no certificate in PEM format`);
   return found.join("\n");
 }

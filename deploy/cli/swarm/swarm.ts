@@ -1,7 +1,7 @@
 // `tsswarm swarm`: creates, joins, updates and leaves a cluster.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
@@ -37,10 +37,7 @@ const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
 export function availabilityOf(text: string): NodeSpec_Availability {
   const availability = AVAILABILITY[text.toLowerCase()];
   if (availability === undefined) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid availability "${text}", only active, pause and drain are supported`,
-    );
+    throw invalid(`invalid availability "${text}", only active, pause and drain are supported`);
   }
   return availability;
 }

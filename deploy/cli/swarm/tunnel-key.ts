@@ -1,7 +1,7 @@
 // `tsswarm swarm tunnel-key`: lists the nodes' public WireGuard keys, or has every node replace its key.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
@@ -20,7 +20,7 @@ export function addTunnelKey(command: Command, context: Context): void {
     .option("-d, --detach", "Exit immediately instead of waiting for the rotation to converge")
     .option("--rotate", "Make every node replace its key")
     .action(async ({ detach = false, rotate = false }: { detach?: boolean; rotate?: boolean }) => {
-      if (detach && !rotate) throw new SwarmError("InvalidArgument", "--detach requires --rotate");
+      if (detach && !rotate) throw invalid("--detach requires --rotate");
       await requireFeature(context, ENCRYPTION);
       await (rotate ? rotateKeys(context, { detach }) : listKeys(context));
     });

@@ -2,7 +2,7 @@
 
 import { X509Certificate, randomBytes } from "node:crypto";
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { SetWebhookRequest } from "../../../proto/gen/alerts.ts";
 import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../../proto/model/monitoring/webhook.ts";
@@ -45,13 +45,10 @@ export function addWebhookFlags(command: Command): Command {
 export async function readWebhooks(context: Context, options: WebhookOptions & RedisOptions): Promise<WebhookChanges> {
   const { webhook: urls = [], webhookCa: caFile, webhookEvents, webhookSecretFile: secretFile } = options;
   if (urls.length === 0 && (caFile ?? webhookEvents ?? secretFile) !== undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      "--webhook-events, --webhook-secret-file and --webhook-ca need --webhook URL",
-    );
+    throw invalid("--webhook-events, --webhook-secret-file and --webhook-ca need --webhook URL");
   const readers = [...urls, caFile, secretFile].filter((each) => each === "-").length;
   if (readers + Number(options.redisUrlStdin === true) > 1)
-    throw new SwarmError("InvalidArgument", "only one flag can read from STDIN: use a command for each");
+    throw invalid("only one flag can read from STDIN: use a command for each");
   const events = (webhookEvents ?? []).flatMap((list) => list.split(",")).map((event) => event.trim());
   const given = secretFile === undefined ? undefined : await readText(context, secretFile, { what: "secret" });
   const caPem = caFile === undefined ? "" : await readCa(context, caFile);

@@ -4,7 +4,7 @@
 import { rm, stat } from "node:fs/promises";
 import { createReadStream, existsSync } from "node:fs";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import type { BackupChunk, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 
@@ -13,10 +13,7 @@ const CHUNK_BYTES = 262_144;
 /** Streams the backup to stdout. */
 export async function pipeBackup(stdout: Context["stdout"], pieces: AsyncIterable<BackupChunk>): Promise<void> {
   if (stdout.isTTY === true)
-    throw new SwarmError(
-      "InvalidArgument",
-      "refusing to write a backup to a terminal: specify a file or redirect the output",
-    );
+    throw invalid("refusing to write a backup to a terminal: specify a file or redirect the output");
   for await (const { chunk } of pieces)
     if (!stdout.write(chunk)) await new Promise((resolve) => stdout.once("drain", resolve));
 }
@@ -54,11 +51,7 @@ export async function readBackup(
     await mustBeFile(path);
     return uploads(createReadStream(path, { highWaterMark: CHUNK_BYTES }), header);
   }
-  if (stdin.isTTY === true)
-    throw new SwarmError(
-      "InvalidArgument",
-      "cannot read a backup from a terminal: specify a file or redirect the input",
-    );
+  if (stdin.isTTY === true) throw invalid("cannot read a backup from a terminal: specify a file or redirect the input");
   return uploads(stdin, header);
 }
 
@@ -79,9 +72,5 @@ async function mustBeFile(path: string): Promise<void> {
   } catch (error) {
     throw new SwarmError("NotFound", `cannot read the backup ${path}: ${errorText(error)}`, { cause: error });
   }
-  if (!isFile)
-    throw new SwarmError(
-      "InvalidArgument",
-      `${path} is not a regular file; specify a file written by 'tsswarm system backup'`,
-    );
+  if (!isFile) throw invalid(`${path} is not a regular file; specify a file written by 'tsswarm system backup'`);
 }

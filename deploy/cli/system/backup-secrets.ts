@@ -1,7 +1,7 @@
 // Reads a backup's passphrase, verifies that the backup is encrypted, and warns about secrets that an unencrypted
 // backup omits.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { isReason } from "../../../proto/base/reason.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import type { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
@@ -26,8 +26,7 @@ export async function readPassphrase(context: Context, path: string | undefined)
   const name = `--passphrase-file ${path}`;
   const lines = linesOf(await readContent(context, path, PASSPHRASE), name);
   const passphrase = lines.slice(0, lines.findLastIndex((line) => line !== "") + 1).join("\n");
-  if (passphrase.trim() === "")
-    throw new SwarmError("InvalidArgument", `${name} is empty: write the passphrase into it`);
+  if (passphrase.trim() === "") throw invalid(`${name} is empty: write the passphrase into it`);
   return passphrase;
 }
 
@@ -36,8 +35,7 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
   let isSure = passphrase === "";
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
     isSure ||= Buffer.from(piece.chunk).toString().startsWith(ENCRYPTED_BACKUP_HEADER);
-    if (!isSure)
-      throw new SwarmError("FailedPrecondition", "this daemon cannot encrypt a backup: upgrade and restart it first");
+    if (!isSure) throw preconditionError("this daemon cannot encrypt a backup: upgrade and restart it first");
     yield piece;
   }
   if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)

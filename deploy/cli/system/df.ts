@@ -1,7 +1,7 @@
 // `tsswarm system df`: shows the disk usage of this node's images, containers, volumes and build cache.
 
 import type { Command } from "commander";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
@@ -62,7 +62,7 @@ export function addDf(command: Command, context: Context): void {
     .option("-v, --verbose", "Show detailed information on space usage")
     .action(async (options: { format?: string; verbose?: boolean }) => {
       if (options.verbose === true && !["table", "json", undefined].includes(options.format))
-        throw new SwarmError("InvalidArgument", "--verbose supports only --format 'table' or 'json'");
+        throw invalid("--verbose supports only --format 'table' or 'json'");
       const usage = await gatherUsage(context);
       const text =
         options.verbose === true

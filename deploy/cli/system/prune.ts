@@ -1,7 +1,7 @@
 // `tsswarm system prune`: removes this node's unused data and, on a manager, unused cluster networks.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { cacheRecords, pruneCache } from "../build/cache.ts";
@@ -36,7 +36,7 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   // Every step must accept the filters before the first one removes anything.
   checkPruneFilters(given, context.now());
   if (volumes && given.some(({ key }) => key === "until"))
-    throw new SwarmError("InvalidArgument", 'The "until" filter is not supported with "--volumes"');
+    throw invalid('The "until" filter is not supported with "--volumes"');
   const { isManager } = await (await context.local()).info({}, { signal: context.signal });
   // The cache has no labels.
   const takesCache = given.every(({ key }) => key !== "label");

@@ -1,7 +1,7 @@
 // `tsswarm system restore`: creates a cluster from a backup, lists the tasks that differ from it, and applies it.
 
 import type { Command } from "commander";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
@@ -107,7 +107,7 @@ async function restore(context: Context, file: string | undefined, options: Opti
   if (hasStatus) await retry(context, () => warnOfLostEncryption(context, { isHeld }));
   if (isHeld) await printHold(context);
   if (missingImages.length > 0)
-    throw new SwarmError("FailedPrecondition", `the state is restored, but without ${missingImages.join(", ")}`);
+    throw preconditionError(`the state is restored, but without ${missingImages.join(", ")}`);
 }
 
 async function printHold(context: Context): Promise<void> {

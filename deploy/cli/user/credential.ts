@@ -1,7 +1,7 @@
 // Obtains a credential and prints it as a context file. The private key is generated here and is never sent.
 
 import { generateKeyPairSync } from "node:crypto";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import type { IssuedCredential } from "../../../proto/gen/users.ts";
@@ -11,7 +11,7 @@ import type { ContextFile } from "../../client/contexts/file.ts";
 /** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
 export function parsePeriod(text: string): number {
   const ms = Math.round((durationNs(text, "compose") ?? 0) / NS_PER_MS);
-  if (ms <= 0) throw new SwarmError("InvalidArgument", "expected a positive duration, such as 90d, 12h or 30m");
+  if (ms <= 0) throw invalid("expected a positive duration, such as 90d, 12h or 30m");
   return ms;
 }
 

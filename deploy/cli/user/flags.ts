@@ -1,7 +1,7 @@
 // The flags of `user create` and `user update`, and how they change a user's specification. The managers validate it.
 
 import { type Command, Option } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { parseBytes, parseCpus } from "../../../proto/base/units.ts";
 import { UserLimits, UserRole } from "../../../proto/gen/users.ts";
@@ -59,8 +59,7 @@ export function changedSpec(before: Spec, options: SpecOptions): Spec {
     const removed = (options[`${list}Rm`] ?? []).map(normalize);
     const missing = removed.find((entry) => !entries.includes(entry));
     if (missing !== undefined)
-      throw new SwarmError(
-        "InvalidArgument",
+      throw invalid(
         `--${list}-rm ${missing}: user ${before.name} has ${entries.length === 0 ? "none" : `only ${entries.join(", ")}`}`,
       );
     const kept = role === UserRole.DEPLOYER || list === "endpoint" ? entries : [];
@@ -87,7 +86,7 @@ export function changedSpec(before: Spec, options: SpecOptions): Spec {
 
 function parseRole(text: string): UserRole {
   const role = Object.values(UserRole).find((each) => ROLE_NAMES[each] === text);
-  if (role === undefined) throw new SwarmError("InvalidArgument", "expected viewer, deployer or admin");
+  if (role === undefined) throw invalid("expected viewer, deployer or admin");
   return role;
 }
 
@@ -95,7 +94,7 @@ function parseRole(text: string): UserRole {
 function limit(parse: (text: string) => number): (text: string) => Limit {
   return (text) => {
     const value = text === UNLIMITED ? text : parse(text);
-    if (value === 0) throw new SwarmError("InvalidArgument", `expected more than 0, or "${UNLIMITED}"`);
+    if (value === 0) throw invalid(`expected more than 0, or "${UNLIMITED}"`);
     return value;
   };
 }

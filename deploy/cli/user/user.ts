@@ -1,7 +1,7 @@
 // `tsswarm user`: manages the users who connect from other hosts, and their credentials.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { User } from "../../../proto/gen/users.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -109,10 +109,8 @@ function addChanges(command: Command, context: Context): void {
 
 async function update(context: Context, refs: readonly string[], options: UpdateOptions): Promise<void> {
   const { signal } = context;
-  if (Object.keys(options).length === 0)
-    throw new SwarmError("InvalidArgument", "nothing to update: see `tsswarm user update --help`");
-  if (options.suspend && options.resume)
-    throw new SwarmError("InvalidArgument", "conflicting options: specify either --suspend or --resume");
+  if (Object.keys(options).length === 0) throw invalid("nothing to update: see `tsswarm user update --help`");
+  if (options.suspend && options.resume) throw invalid("conflicting options: specify either --suspend or --resume");
   const suspended = options.resume ? false : options.suspend;
   const control = await context.control();
   await forEachRef(context, refs, async (ref) => {

@@ -1,7 +1,7 @@
 // `tsswarm volume move`.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { isInPlace, volumesText } from "../../../proto/model/volume/move.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { movePlanText, moveReporter } from "../../client/operations/volume/move-text.ts";
@@ -25,11 +25,10 @@ export function addMoveCommand(command: Command, context: Context): void {
     .action(async (name: string, node: string | undefined, options: MoveOptions) => {
       if (options.cancel === true) {
         if (node !== undefined || options.plan === true)
-          throw new SwarmError("InvalidArgument", "--cancel takes only the volume's name and --from");
+          throw invalid("--cancel takes only the volume's name and --from");
         return cancel(context, name, options);
       }
-      if (node === undefined)
-        throw new SwarmError("InvalidArgument", `missing the node to move to: run "tsswarm volume move ${name} NODE"`);
+      if (node === undefined) throw invalid(`missing the node to move to: run "tsswarm volume move ${name} NODE"`);
       return run(context, { ...options, volume: name, node });
     });
 }

@@ -1,7 +1,7 @@
 // `tsswarm volume`: manages this node's volumes. The cluster-wide commands are in cluster.ts.
 
 import type { Command } from "commander";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -127,10 +127,7 @@ export function addVolume(command: Command, context: Context): void {
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {
   if (name !== undefined && options.name !== undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      "conflicting options: cannot specify a volume name through both --name and as a positional arg",
-    );
+    throw invalid("conflicting options: cannot specify a volume name through both --name and as a positional arg");
   const local = await context.local();
   const request = {
     name: name ?? options.name ?? "",

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { readBounded } from "../small-files.ts";
 import { type StoredContext, parseContext } from "./parse.ts";
 import { DEFAULT_CONTEXT, type Env, configDir, currentContextPath, localHost } from "./selection.ts";
@@ -67,7 +67,7 @@ function contextsDir(env: Env): string {
 function requireConfigDir(env: Env): string {
   const dir = configDir(env);
   if (dir !== undefined) return dir;
-  throw new SwarmError("FailedPrecondition", "there is no directory for contexts: set HOME or TSSWARM_CONFIG_DIR");
+  throw preconditionError("there is no directory for contexts: set HOME or TSSWARM_CONFIG_DIR");
 }
 
 async function writePrivate(path: string, text: string): Promise<void> {

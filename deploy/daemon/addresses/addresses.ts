@@ -1,7 +1,7 @@
 // Parses and validates a node's addresses.
 
 import { isIP, isIPv6 } from "node:net";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type HostAddress, candidatesOf } from "./address-choice.ts";
 
@@ -21,16 +21,12 @@ export function localListenerAddr(listenAddr: string): string {
 export function splitHostPort(text: string, options: { readonly flag: string }): { host: string; port: number } {
   const match = isIPv6(text) ? [text, text, undefined] : /^(?:\[([^\]]+)\]|([^:]*))(?::(\d+))?$/.exec(text);
   if (match === null) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid ${options.flag} "${text}": it must be ADDRESS, ADDRESS:PORT or INTERFACE[:PORT]`,
-    );
+    throw invalid(`invalid ${options.flag} "${text}": it must be ADDRESS, ADDRESS:PORT or INTERFACE[:PORT]`);
   }
   const host = match[1] ?? match[2] ?? "";
   const portText = match[3];
   const port = portText === undefined ? DEFAULTS.clusterPort : Number(portText);
-  if (port > 65_535)
-    throw new SwarmError("InvalidArgument", `invalid ${options.flag} "${text}": port ${port} is over 65535`);
+  if (port > 65_535) throw invalid(`invalid ${options.flag} "${text}": port ${port} is over 65535`);
   return { host, port };
 }
 
@@ -38,7 +34,7 @@ export function splitHostPort(text: string, options: { readonly flag: string }):
 export function managerAddr(text: string): string {
   const { host, port } = splitHostPort(text, { flag: "manager address" });
   if (host !== "" && port > 0) return joinHostPort({ host, port });
-  throw new SwarmError("InvalidArgument", `invalid manager address "${text}": it must be HOST or HOST:PORT`);
+  throw invalid(`invalid manager address "${text}": it must be HOST or HOST:PORT`);
 }
 
 /**
@@ -55,23 +51,18 @@ export function chooseAdvertiseAddr(options: {
     const { host, port } = splitHostPort(wanted, { flag: "--advertise-addr" });
     const usedPort = /:\d+$/.test(wanted) && !isIPv6(wanted) ? port : listenPort;
     if (host === "0.0.0.0" || host === "::") {
-      throw new SwarmError(
-        "InvalidArgument",
-        "advertise address must be a non-zero IP address or network interface (with optional port number)",
-      );
+      throw invalid("advertise address must be a non-zero IP address or network interface (with optional port number)");
     }
     return joinHostPort({ host: addressOf(host, { flag: "--advertise-addr", addresses }), port: usedPort });
   }
   const [only, ...others] = candidatesOf(addresses);
   if (only === undefined) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "could not find an address to advertise: this host has only loopback addresses; add one, or specify --advertise-addr",
     );
   }
   if (others.length > 0) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `could not choose an IP address to advertise since this system has multiple addresses on different interfaces (${describeAddresses([only, ...others])}): specify one with --advertise-addr`,
     );
   }
@@ -91,10 +82,7 @@ export function chooseDataPathAddr(options: {
   const flag = "--data-path-addr";
   const address = addressOf(wanted, { flag, addresses });
   if (addresses.every((each) => each.address !== address))
-    throw new SwarmError(
-      "InvalidArgument",
-      `${flag} "${wanted}" is not an address of this host, which has ${describeAddresses(addresses)}`,
-    );
+    throw invalid(`${flag} "${wanted}" is not an address of this host, which has ${describeAddresses(addresses)}`);
   return address;
 }
 
@@ -109,14 +97,12 @@ function addressOf(
     .filter((each) => !isIPv6(each.address))
     .concat(own.filter((each) => isIPv6(each.address)));
   if (only === undefined) {
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `${flag} "${host}" is neither an IP address nor an interface with one; this host has ${describeAddresses(addresses)}`,
     );
   }
   if (others.some((each) => isIPv6(each.address) === isIPv6(only.address))) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `interface ${host} has several addresses (${describeAddresses(own)}): specify one with ${flag}`,
     );
   }

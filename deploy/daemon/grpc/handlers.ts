@@ -3,7 +3,7 @@
 
 import { release } from "node:os";
 import type { AgentComponents } from "../../../agent/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import {
@@ -104,8 +104,7 @@ export function localHandlers(
 /** These commands close the connections that come through the cluster, which would cancel them halfway. */
 function requireOwnConnection(caller: Caller, command: string): void {
   if (caller.kind === "local" && caller.isRelayed !== true) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `\`tsswarm ${command}\` would close the connection that it runs on: run it on the node itself, or with -H ssh://root@NODE`,
   );
 }
@@ -116,8 +115,7 @@ async function openRestore(
 ): Promise<{ readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> }> {
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
-  if (first.done === true || first.value.part?.$case !== "header")
-    throw new SwarmError("InvalidArgument", "a restore must start with a header");
+  if (first.done === true || first.value.part?.$case !== "header") throw invalid("a restore must start with a header");
   return { header: first.value.part.value, backup: chunksOf(iterator) };
 }
 
@@ -125,8 +123,7 @@ async function* chunksOf(iterator: AsyncIterator<RestoreUpload>): AsyncGenerator
   try {
     for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
       const { part } = next.value;
-      if (part?.$case !== "chunk")
-        throw new SwarmError("InvalidArgument", "a restore must have one header, followed only by chunks");
+      if (part?.$case !== "chunk") throw invalid("a restore must have one header, followed only by chunks");
       yield part.value;
     }
   } finally {

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { createConnection } from "node:net";
 import { dirname, join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { type FileLock, lockFile } from "../../../native/index.ts";
 
 /**
@@ -17,7 +17,7 @@ export function checkNotDockers({ stateDir, runDir }: { readonly stateDir: strin
     { dir: runDir, setting: '--run-dir ("exec-root")', marks: ["libnetwork"] },
   ]) {
     if (marks.some((mark) => existsSync(join(dir, mark))))
-      throw new SwarmError("FailedPrecondition", `${dir} belongs to Docker; choose another ${setting}`);
+      throw preconditionError(`${dir} belongs to Docker; choose another ${setting}`);
   }
 }
 
@@ -27,8 +27,7 @@ export function claimStateDir(stateDir: string): FileLock {
   const lock = lockFile(join(stateDir, "tsswarmd.lock"));
   if ("heldBy" in lock) {
     const holder = lock.heldBy === 0 ? "another tsswarmd" : `another tsswarmd (pid ${lock.heldBy})`;
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `state directory ${stateDir} is in use by ${holder}; stop it, or choose another --state-dir`,
     );
   }
@@ -42,12 +41,9 @@ export async function claimSocket(path: string, flag: "--socket" | "--docker-soc
   if (found === undefined) return;
   // Bind-mounting a missing socket into a container leaves an empty directory at its path.
   if (found.isDirectory() ? readdirSync(path).length > 0 : found.size > 0)
-    throw new SwarmError("FailedPrecondition", `${path} is not a socket; remove it, or choose another ${flag}`);
+    throw preconditionError(`${path} is not a socket; remove it, or choose another ${flag}`);
   if (await isListening(path)) {
-    throw new SwarmError(
-      "FailedPrecondition",
-      `another daemon is listening on ${path}; stop it, or choose another ${flag}`,
-    );
+    throw preconditionError(`another daemon is listening on ${path}; stop it, or choose another ${flag}`);
   }
   rmSync(path, { recursive: true });
 }

@@ -3,7 +3,7 @@
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
@@ -28,8 +28,7 @@ export async function claimStateLevel(stateDir: string): Promise<boolean> {
   const path = join(stateDir, "level.json");
   const found = await read(path);
   if (found !== undefined && found.needsLevel > LEVEL)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `state directory ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
         "or choose another --state-dir",
     );

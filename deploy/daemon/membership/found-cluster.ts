@@ -3,7 +3,7 @@
 import { type IdentityOptions, type IssuedIdentity, NodeIdentity } from "../../../agent/index.ts";
 import type { BootstrapResult, GroupManager, GroupManagerOptions, GroupManagers } from "../../../manager/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { SwarmInitRequest } from "../../../proto/gen/local.ts";
 import type { DaemonContext } from "../components.ts";
 import { type NodeAddresses, writeAddresses } from "../addresses/config.ts";
@@ -56,16 +56,14 @@ export async function forceNewCluster(
 ): Promise<Membership> {
   const { membership, nodeDir } = context;
   if (membership?.manager === undefined) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "this node is not a manager: --force-new-cluster recovers a cluster from a manager that has lost quorum",
     );
   }
   const { manager } = membership;
   const { leader, members } = manager.status();
   if (members.some((member) => !member.isSelf && !member.isLearner) && (await manager.hasMajority(signal))) {
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the other managers are reachable${leader === undefined ? "" : `, and ${leader.addr} is the leader`}: --force-new-cluster is for a manager that has lost quorum, and would create a second cluster; to remove managers, use \`tsswarm node demote\``,
     );
   }

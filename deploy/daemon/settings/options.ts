@@ -3,7 +3,7 @@
 import { isAbsolute } from "node:path";
 import { Command, Option } from "commander";
 import { checkInsecure, checkMirror } from "../../../agent/index.ts";
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { parseBytes } from "../../../proto/base/units.ts";
 import type { LogLevel } from "../../../proto/base/log.ts";
 import type { AddressPool, GenericResource, Ulimit } from "../../../proto/gen/specs.ts";
@@ -258,7 +258,7 @@ function optionsOf(command: Command): DaemonOptions {
     ...cdiSpecDirs.map((dir) => ["--cdi-spec-dir", dir] as const),
     ...pluginDirs.map((dir) => ["--plugin-dir", dir] as const),
   ]) {
-    if (!isAbsolute(path)) throw new SwarmError("InvalidArgument", `${flag} ${path} must be an absolute path`);
+    if (!isAbsolute(path)) throw invalid(`${flag} ${path} must be an absolute path`);
   }
   const labels = labelsOf(given.label);
   const genericResources = parseNodeResources(given.nodeGenericResource);
@@ -295,7 +295,7 @@ function optionsOf(command: Command): DaemonOptions {
 function parsePort(text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : NaN;
   if (port <= 65_535) return port;
-  throw new SwarmError("InvalidArgument", `invalid --image-port "${text}": it must be a port, or 0 to disable`);
+  throw invalid(`invalid --image-port "${text}": it must be a port, or 0 to disable`);
 }
 
 function parseGcThresholds(high: string, low: string): DaemonOptions["imageCleaning"] {
@@ -305,8 +305,7 @@ function parseGcThresholds(high: string, low: string): DaemonOptions["imageClean
   if ([high, low].every((text) => /^[0-9]{1,3}$/.test(text)) && Number(low) <= 100 && fromPercent <= 100) {
     return { fromPercent, toPercent };
   }
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     "--image-gc-high-threshold and --image-gc-low-threshold must be integers from 0 to 100, such as 85 and 80",
   );
 }
@@ -322,7 +321,7 @@ function labelsOf(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     texts.map((text) => {
       const at = text.indexOf("=");
-      if (at <= 0) throw new SwarmError("InvalidArgument", `invalid --label "${text}": it must be KEY=VALUE`);
+      if (at <= 0) throw invalid(`invalid --label "${text}": it must be KEY=VALUE`);
       return [text.slice(0, at), text.slice(at + 1)];
     }),
   );

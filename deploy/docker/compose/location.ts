@@ -1,7 +1,7 @@
 // Source locations in Compose files, and their format in errors and warnings. A mapping of the model stores the
 // locations of its keys under a symbol, which survives copying and merging and is not printed.
 
-import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { type SwarmError, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 
 export interface SourceLocation {
   /** The path as the user gave it. */
@@ -36,7 +36,7 @@ export function withLocation(at: SourceLocation | undefined, message: string): s
 }
 
 export function errorAt(at: SourceLocation | undefined, message: string): SwarmError {
-  return new SwarmError("InvalidArgument", withLocation(at, message));
+  return invalid(withLocation(at, message));
 }
 
 /** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */

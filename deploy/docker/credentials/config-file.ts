@@ -5,7 +5,7 @@ import { mkdir, readlink, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 
@@ -57,19 +57,19 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
  * quote a password.
  */
 export function parseConfig(text: string): unknown {
-  if (hasTooManyValues(text)) throw new SwarmError("FailedPrecondition", `it has more than ${VALUES_MAX} values`);
+  if (hasTooManyValues(text)) throw preconditionError(`it has more than ${VALUES_MAX} values`);
   try {
     return JSON.parse(text);
   } catch (error) {
     const location = / \(line \d+ column \d+\)$/.exec(errorText(error))?.[0] ?? "";
-    throw new SwarmError("FailedPrecondition", `invalid JSON${location}`);
+    throw preconditionError(`invalid JSON${location}`);
   }
 }
 
 /** Throws FailedPrecondition if `value` is not an object. */
 export function asObject(value: unknown, what: string): Json {
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Json;
-  throw new SwarmError("FailedPrecondition", `${what} is not a JSON object`);
+  throw preconditionError(`${what} is not a JSON object`);
 }
 
 /** Resolves symlinks, even if the final target does not exist yet. */

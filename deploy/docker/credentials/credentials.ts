@@ -1,7 +1,7 @@
 // Stores registry credentials as Docker does, so that both CLIs share them: in config.json, or in the credential helper
 // that it names. Only one store is consulted for each registry.
 
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
   type Environment,
@@ -141,8 +141,7 @@ function parseEntry(
   if (words("auth") !== "") {
     const [, user, secret] = /^([^:]+):(.*?)\0*$/s.exec(Buffer.from(words("auth"), "base64").toString("utf8")) ?? [];
     if (user === undefined || secret === undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `${where}: invalid "auth" for ${registry}: expected USER:PASSWORD in base64; log in again`,
       );
     [username, password] = [user, secret];

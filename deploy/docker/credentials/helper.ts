@@ -1,7 +1,7 @@
 // Runs a Docker credential helper (`docker-credential-NAME get|store|erase`) with limits on its time and output.
 
 import { spawn } from "node:child_process";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Environment } from "./config-file.ts";
 
 export interface HelperCall {
@@ -27,7 +27,7 @@ const DOING = { get: "getting", store: "storing", erase: "erasing" } as const;
 export async function callHelper(call: HelperCall, signal: AbortSignal): Promise<string | undefined> {
   const program = `docker-credential-${call.name}`;
   const fail = (why: string, out = ""): SwarmError =>
-    new SwarmError("FailedPrecondition", `error ${DOING[call.action]} credentials - err: ${why}, out: \`${out}\``);
+    preconditionError(`error ${DOING[call.action]} credentials - err: ${why}, out: \`${out}\``);
   if (!NAME.test(call.name)) throw fail(`invalid credential helper name ${JSON.stringify(call.name)}`);
   const { output, why } = await run(program, call, signal);
   const reply = output.trim();

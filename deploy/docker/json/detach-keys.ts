@@ -1,6 +1,6 @@
 // Detects the key sequence that detaches from a container and leaves it running, such as "ctrl-p,ctrl-q".
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 
 const KEYS_MAX = 32;
 
@@ -12,7 +12,7 @@ export class DetachKeys {
   /** An empty string means ctrl-p,ctrl-q. Throws InvalidArgument. */
   static of(text: string): DetachKeys {
     const names = (text === "" ? "ctrl-p,ctrl-q" : text).split(",");
-    if (names.length > KEYS_MAX) throw new SwarmError("InvalidArgument", `invalid detach keys: more than ${KEYS_MAX}`);
+    if (names.length > KEYS_MAX) throw invalid(`invalid detach keys: more than ${KEYS_MAX}`);
     return new DetachKeys(names.map(codeOf));
   }
 
@@ -37,8 +37,5 @@ function codeOf(name: string): number {
   if (/^[ -~]$/.test(name)) return name.charCodeAt(0);
   if (/^ctrl-[a-z@[\\\]^_]$/i.test(name)) return name.charCodeAt("ctrl-".length) & 0x1f;
   if (name === "DEL") return 0x7f;
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid detach key "${name}": it must be one character, or ctrl- followed by one of a-z @ [ \\ ] ^ _`,
-  );
+  throw invalid(`invalid detach key "${name}": it must be one character, or ctrl- followed by one of a-z @ [ \\ ] ^ _`);
 }

@@ -1,7 +1,7 @@
 // Reads the JSON of Docker API requests as Go does: keys are case-insensitive, unknown keys are ignored, null is the
 // same as absent, and absent is the zero value. A value of the wrong type throws InvalidArgument with its full path.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { NS_PER_MS } from "../../../proto/base/units.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -46,7 +46,7 @@ export class Fields {
 
   /** The error for a value that has the right type but is invalid. */
   invalid(key: string, reason: string): SwarmError {
-    return new SwarmError("InvalidArgument", `invalid ${this.name(key)}: ${reason}`);
+    return invalid(`invalid ${this.name(key)}: ${reason}`);
   }
 
   string(key: string): string {
@@ -158,5 +158,5 @@ function asInteger(value: unknown, name: string, range: Range): number {
 function wrongType(value: unknown, { name, wanted }: { readonly name: string; readonly wanted: string }): SwarmError {
   const kind = typeof value === "string" ? "a string" : Array.isArray(value) ? "a list" : "an object";
   const found = typeof value === "number" || typeof value === "boolean" ? String(value) : kind;
-  return new SwarmError("InvalidArgument", `invalid ${name}: it must be ${wanted}, not ${found}`);
+  return invalid(`invalid ${name}: it must be ${wanted}, not ${found}`);
 }

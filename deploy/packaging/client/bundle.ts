@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { type Plugin, build } from "esbuild";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 
 const STAND_INS = "deploy/packaging/client/stand-ins.ts";
 const REPLACED: Readonly<Record<string, string>> = {
@@ -58,6 +58,6 @@ export async function bundleClient(
   const inputs = Object.keys(metafile.inputs);
   const unwanted = inputs.find((path) => NODE_ONLY.test(path));
   if (unwanted !== undefined)
-    throw new SwarmError("FailedPrecondition", `the client package must not contain ${unwanted}: add a stand-in`);
+    throw preconditionError(`the client package must not contain ${unwanted}: add a stand-in`);
   return inputs.map((path) => join(root, path));
 }

@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 
 export const API = "deploy/client/index";
 /** Only in statements, because a comment may have the same words. */
@@ -34,7 +34,7 @@ export function writeDeclarations({ out, root, work }: Readonly<Record<"root" | 
   for (const module of modules) {
     const emitted = readFileSync(join(work, `${module}.d.ts`), "utf8");
     const text = (isGenerated(module) ? messagesOnly(emitted) : emitted).replace(IMPORT, (_all, path: string) => {
-      if (!path.startsWith(".")) throw new SwarmError("FailedPrecondition", `the types of ${module} depend on ${path}`);
+      if (!path.startsWith(".")) throw preconditionError(`the types of ${module} depend on ${path}`);
       const name = path.replace(/\.[jt]s$/, "");
       modules.add(join(dirname(module), name));
       return `from "${name}.js"`;

@@ -1,12 +1,11 @@
 // What the client package has instead of the modules that need a node. bundle.ts lists those modules.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 
 export const NO_DAEMON_ADVICE = 'Select a cluster with --host or --context: see "tsswarm context --help".';
 
 function needsFullPackage(what: string): never {
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `${what} needs the full tsswarm package on a Linux host; tsswarm-client only connects to clusters`,
   );
 }

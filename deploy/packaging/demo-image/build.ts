@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import { type LicenseNotice, debianLicenses, formatLicenses } from "./debian-licenses.ts";
 import { type TarMember, writeTar } from "./tar-writer.ts";
@@ -49,7 +49,7 @@ export function buildDemoImage(options: DemoImageOptions): Promise<string> {
 }
 
 function program(path: string, fix: string): string {
-  if (!existsSync(path)) throw new SwarmError("FailedPrecondition", `${path} is missing; ${fix}.`);
+  if (!existsSync(path)) throw preconditionError(`${path} is missing; ${fix}.`);
   return path;
 }
 

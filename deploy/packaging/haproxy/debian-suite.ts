@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { privateAptOptions, runTool } from "../package/downloads.ts";
 
 const KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg";
@@ -23,7 +23,7 @@ export function unpackWithLibraries({
   suite,
 }: Readonly<Record<"name" | "architecture" | "suite" | "dir", string>>): readonly UnpackedPackage[] {
   if (!existsSync(KEYRING))
-    throw new SwarmError("FailedPrecondition", `cannot download ${name}: install the package debian-archive-keyring`);
+    throw preconditionError(`cannot download ${name}: install the package debian-archive-keyring`);
   const [list, debs] = [join(dir, "sources.list"), join(dir, "debs")];
   mkdirSync(debs, { recursive: true });
   const sources = [`debian ${suite}`, `debian-security ${suite}-security`];

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 
 const RUN_MS_MAX = 900_000;
 
@@ -43,8 +43,7 @@ export function unpackNpmPackage({ name, lockFile, cache, modules }: NpmDownload
   const found = `sha512-${createHash("sha512").update(readFileSync(archive)).digest("base64")}`;
   if (found !== locked.integrity) {
     rmSync(archive);
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the download of ${release} does not match the checksum in ${lockFile} and was deleted; check npm's registry setting and try again`,
     );
   }

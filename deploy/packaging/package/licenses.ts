@@ -3,7 +3,7 @@
 
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { DASHBOARD_DIR } from "../dashboard.ts";
 import { type LicenseNotice, formatLicenses } from "../demo-image/debian-licenses.ts";
 import { SBOM_FILE_NAME, formatSbom, npmComponent } from "../sbom.ts";
@@ -60,8 +60,7 @@ function bundledPackages(sources: readonly string[]): readonly BundledPackage[] 
   );
   // Drops tsswarm's own files, which belong to no package.
   files.delete(undefined);
-  if (files.size === 0)
-    throw new SwarmError("FailedPrecondition", "cannot list the bundled packages: the bundle has no source maps");
+  if (files.size === 0) throw preconditionError("cannot list the bundled packages: the bundle has no source maps");
   return [...files].map(([dir = "", own]) => ({ dir, files: own }));
 }
 
@@ -80,7 +79,7 @@ export function readLicense(dir: string, files: readonly string[] = []): License
   const { name = basename(dir), version = "", license = "" } = about;
   const shown = [...texts, ...notices].filter((text) => text !== "");
   if (shown.length === 0 && license === "")
-    throw new SwarmError("FailedPrecondition", `cannot ship ${dir}: it has no license information`);
+    throw preconditionError(`cannot ship ${dir}: it has no license information`);
   return {
     name: `${name} ${version} (${license})`,
     texts: shown,

@@ -6,7 +6,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:f
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { VERSION } from "../../version.ts";
 import { DEBIAN_VERSION_FILE } from "../demo-image/debian-licenses.ts";
 import { haproxyBundle } from "../haproxy/bundle.ts";
@@ -53,7 +53,7 @@ async function buildFor(architecture: string, dir: string): Promise<Build> {
   if ([target.architecture, target.cpu].includes(architecture)) return { target, dist: join(ROOT, "dist") };
   if (architecture === "arm64") return buildForArm64(join(dir, "cross"));
   const known = [...new Set([target.architecture, "arm64"])].join(" or ");
-  throw new SwarmError("InvalidArgument", `invalid architecture "${architecture}": this host builds for ${known}`);
+  throw invalid(`invalid architecture "${architecture}": this host builds for ${known}`);
 }
 
 function withHaproxy(build: Build): Build {

@@ -1,6 +1,6 @@
 // Chooses the backup that a restore uses. It never guesses between the series of different data.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup, RestoreVolumeRequest } from "../../../proto/gen/backup-control.ts";
 import { describeBackup, shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -113,8 +113,7 @@ function named(all: readonly ListedBackup[], { backupRef, volume }: BackupQuery)
       "NotFound",
       `volume ${volume} has no backup ${ref}: "tsswarm volume backups ${volume}" lists them`,
     );
-  if (others.some(({ id }) => id !== backup.id))
-    throw new SwarmError("InvalidArgument", `backup ${ref} is ambiguous: give more of its ID`);
+  if (others.some(({ id }) => id !== backup.id)) throw invalid(`backup ${ref} is ambiguous: give more of its ID`);
   const warnings = backup.isDamaged ? [`backup ${ref} is damaged, so the restore may fail`] : [];
   return { kind: "chosen", backup, warnings };
 }

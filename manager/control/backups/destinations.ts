@@ -1,6 +1,6 @@
 // Adds, changes, lists and removes backup destinations. A repository is opened before its settings are stored.
 
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import {
   type BackupDestinationRequest,
@@ -79,7 +79,7 @@ export async function updateDestination(
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);
   const destination = await deps.store.update((tx) => {
     const current = findDestination(tx, name);
-    if (current.id !== id) throw new SwarmError("FailedPrecondition", `destination ${name} was replaced: try again`);
+    if (current.id !== id) throw preconditionError(`destination ${name} was replaced: try again`);
     checkUnshared(tx, { name, repository });
     const next = { ...current, passphrase, repository: { ...repository, damage: current.repository?.damage } };
     tx.backupDestinations.update(next);
@@ -151,8 +151,7 @@ function checkUnshared(view: ReadTx, { name, repository }: Pick<BackupDestinatio
 }
 
 function checkUnused(view: ReadTx, { id, name, schedules }: NormalizedBackupDestination): void {
-  const inUse = (why: string): SwarmError =>
-    new SwarmError("FailedPrecondition", `backup destination ${name} is in use: ${why}`);
+  const inUse = (why: string): SwarmError => preconditionError(`backup destination ${name} is in use: ${why}`);
   const services = view.services
     .all()
     .filter(({ pendingDelete, spec }) => !pendingDelete && backupSchedulesOf(spec).some((s) => s.destination === name))

@@ -1,6 +1,6 @@
 // Finds the backup destination that a request names, and opens its repository.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
@@ -32,20 +32,17 @@ export function findDestination(
   const [only] = found;
   if (only !== undefined && found.length === 1) return only;
   const names = found.map((destination) => destination.name).join(", ");
-  throw new SwarmError(
-    "InvalidArgument",
-    `the cluster has several backup destinations: choose one of ${names} with ${flag}`,
-  );
+  throw invalid(`the cluster has several backup destinations: choose one of ${names} with ${flag}`);
 }
 
 /** Throws FailedPrecondition if the destination lacks its secrets. */
 export function repositoryOf(destination: NormalizedBackupDestination): BackupRepository {
   const locked = whyLocked(destination);
   if (locked === undefined && destination.repository !== undefined) return destination.repository;
-  throw new SwarmError("FailedPrecondition", locked ?? "");
+  throw preconditionError(locked ?? "");
 }
 
 export function repositoriesOf({ repositories }: Pick<BackupDeps, "repositories">): Repositories {
   if (repositories !== undefined) return repositories;
-  throw new SwarmError("FailedPrecondition", "this manager cannot use backup destinations");
+  throw preconditionError("this manager cannot use backup destinations");
 }

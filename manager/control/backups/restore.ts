@@ -1,6 +1,6 @@
 // Starts and cancels the restore of a volume. The restore pass commits it, so it continues without the caller.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { RestoreVolumeRequest, RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { newId } from "../../../proto/model/ids.ts";
@@ -53,8 +53,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
       (each) => each.id !== restore.id && (each.phase === Phase.INSTALLING || each.phase === Phase.COMPLETE),
     );
     if (sibling !== undefined && restore.error === "")
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `it is too late to cancel: volume ${sibling.volume} of the same task may already be replaced`,
       );
     const error = restore.error || "it was cancelled";
@@ -65,7 +64,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
   for await (const { restore } of watchBackup(deps, id, signal)) {
     if (restore?.phase === Phase.FAILED) return restore;
     if (restore?.phase === Phase.COMPLETE)
-      throw new SwarmError("FailedPrecondition", `it is too late to cancel: volume ${volume} has been restored`);
+      throw preconditionError(`it is too late to cancel: volume ${volume} has been restored`);
   }
   throw new SwarmError("Unavailable", "the leader changed: try again");
 }

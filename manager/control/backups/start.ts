@@ -1,6 +1,6 @@
 // Starts a backup now. The backup pass does the rest, so it continues under a new leader and without the caller.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { StartBackupRequest, StartBackupResponse } from "../../../proto/gen/backup-control.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -19,7 +19,7 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
   return deps.store.update((tx) => {
     const stack = deps.backupAccess?.requireVolume(tx, volume) ?? "";
     if (volume !== "") checkVolumeName(volume);
-    else if (nodeRef !== "") throw new SwarmError("InvalidArgument", "--node applies only to the backup of a volume");
+    else if (nodeRef !== "") throw invalid("--node applies only to the backup of a volume");
     const destination = findDestination(tx, request.destination);
     checkNoRehearsal(tx);
     repositoriesOf(deps);
@@ -36,7 +36,7 @@ export function startBackup(deps: BackupDeps, request: StartBackupRequest): Prom
     const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
     const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);
     const source = volume === "" ? undefined : sourceOf(tx, state);
-    if (source?.kind === "impossible") throw new SwarmError("FailedPrecondition", source.reason);
+    if (source?.kind === "impossible") throw preconditionError(source.reason);
     if (stored === undefined) tx.backupStates.create(state);
     else tx.backupStates.update(state);
     const warnings =

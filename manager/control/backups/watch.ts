@@ -2,7 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { whyNotInstalling } from "../../volumes/backups/restore-download.ts";
@@ -49,8 +49,7 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
 }
 
 function unconfirmed({ hostname, volume }: VolumeRestore): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `the restore of volume ${volume} is still pending, because ${hostname} does not respond and may have installed the backup: bring ${hostname} back, or remove it with "tsswarm node rm ${hostname}" if it is lost`,
   );
 }

@@ -1,6 +1,6 @@
 // Checks the changes that concern encryption: a new encrypted network, the cluster's settings and a key rotation.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
@@ -17,8 +17,7 @@ const NAMED_MAX = 10;
 export function checkNetworkEncryption(view: ReadTx, spec: NetworkSpec): void {
   const cluster = view.clusters.all()[0]?.spec;
   if (isDirect(spec) && cluster?.encryptDataPath === true)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       "the direct datapath cannot be encrypted, and the cluster has --encrypt-data-path: omit --opt tsswarm.datapath",
     );
   if (hasEncryptedOption(spec) && !usesTunnel(view)) checkPortFree(view, tunnelPortOf(cluster));
@@ -32,14 +31,10 @@ export function checkEncryptionSettings(view: ReadTx, before: ClusterSpec, deps:
   if (!isTurnedOn) return;
   const problems = tunnelStatus(view, deps).nodes.flatMap(({ problem }) => (problem === "" ? [] : problem));
   if (problems.length > 0)
-    throw new SwarmError(
-      "FailedPrecondition",
-      `--encrypt-data-path needs WireGuard on every node; ${listed(problems)}`,
-    );
+    throw preconditionError(`--encrypt-data-path needs WireGuard on every node; ${listed(problems)}`);
   const direct = view.networks.all().flatMap(({ spec }) => (isDirect(spec) ? spec.name : []));
   if (direct.length > 0)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `--encrypt-data-path cannot cover networks with the direct datapath: remove ${shortList(direct.sort(), NAMED_MAX)} first`,
     );
 }
@@ -54,8 +49,7 @@ export function encryptionWarnings(view: ReadTx, spec: NetworkSpec): readonly st
 
 /** Throws FailedPrecondition while nodes get no tunnel entries, which carry the request. */
 export function nextKeyGeneration(view: ReadTx): number {
-  if (!usesTunnel(view))
-    throw new SwarmError("FailedPrecondition", "no network is encrypted, so there are no tunnel keys to rotate");
+  if (!usesTunnel(view)) throw preconditionError("no network is encrypted, so there are no tunnel keys to rotate");
   return (view.clusters.all()[0]?.tunnelKeyGeneration ?? 0) + 1;
 }
 
@@ -68,13 +62,10 @@ function checkPortFree(view: ReadTx, port: number): void {
   const name = `${port}/udp`;
   const fix = 'choose another with "tsswarm swarm update --tunnel-port"';
   if (view.clusters.all()[0]?.spec.dataPathPort === port)
-    throw new SwarmError("FailedPrecondition", `the tunnel's port ${name} is the data path port: ${fix}`);
+    throw preconditionError(`the tunnel's port ${name} is the data path port: ${fix}`);
   const user = view.services
     .all()
     .find(({ endpoint, spec }) => [...spec.endpoint.ports, ...(endpoint?.ports ?? [])].map(printPort).includes(name));
   if (user !== undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
-      `the tunnel's port ${name} is published by service ${user.spec.name}: ${fix}`,
-    );
+    throw preconditionError(`the tunnel's port ${name} is published by service ${user.spec.name}: ${fix}`);
 }

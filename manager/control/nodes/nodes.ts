@@ -1,7 +1,7 @@
 // Lists, updates and removes nodes. A role change is only recorded here, and role-manager.ts carries it out.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type {
   ListNodesResponse,
@@ -131,7 +131,7 @@ export async function updateNode(
     checkVersion({ found: node.meta.version, requested: request.version });
     if (spec.role !== node.spec.role && spec.role === NodeRole.WORKER) {
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
-      if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
+      if (problem !== undefined) throw preconditionError(problem);
     }
     // Older clients and Docker's omit `relay`.
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
@@ -179,12 +179,11 @@ export async function removeNode(
   return store.update((tx) => {
     const node = findNode(tx, id);
     if (members().some((member) => member.nodeId === id))
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `node ${request.ref} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
       );
     if (node.status.state !== NodeStatus_State.DOWN && !request.force)
-      throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
+      throw preconditionError(`node ${request.ref} is not down and can't be removed`);
     const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
     const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
     const stranded = strandedWarnings(tx, new Map([[id, undefined]]), tx.atMs);

@@ -1,6 +1,6 @@
 // The handler that turns a route's maintenance on or off.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { SetRouteMaintenanceRequest, SetRouteMaintenanceResponse } from "../../../proto/gen/routes.ts";
 import { routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
@@ -18,8 +18,7 @@ export function setRouteMaintenance(
     const claim = findSite(ref, claimsOn(tx, parseRouteName(ref).host), ({ route }) => siteNames(route));
     if (claim === undefined) throw new SwarmError("NotFound", `no such route: ${ref}`);
     const { route, service } = claim;
-    if (service === undefined)
-      throw new SwarmError("InvalidArgument", `${ownerOf(claim)} has no service, so it has no maintenance mode`);
+    if (service === undefined) throw invalid(`${ownerOf(claim)} has no service, so it has no maintenance mode`);
     if (enabled) checkRouterVersions(tx, route);
     const sites = routesOf(service.spec)
       .filter((each) => (each === route ? enabled : isInMaintenance(service, each)))

@@ -1,7 +1,7 @@
 // Checks route options against the cluster: their secrets and configs, the routers' versions, and other redirects.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
 import { isRedirect, matchesPath, routeName } from "../../../proto/model/routes/routes.ts";
@@ -44,8 +44,7 @@ export function checkRouterVersions(view: ReadTx, route: RouteConfig): void {
     .find((node) => node.status.state !== NodeStatus_State.DOWN && isOlderRouter(node) && isRouter(node, constraints));
   if (older === undefined) return;
   const { engineVersion, hostname } = older.description;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `router ${hostname} runs ${engineVersion}, which cannot serve route ${routeName(route)} this way: ${UPGRADE_ROUTER}`,
   );
 }

@@ -1,7 +1,7 @@
 // Creates, versions and removes secrets and configs in a transaction, without touching services. One content can fill
 // most of a transaction, so callers that write several must check `tx.fits` first.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
 import type { FileSpec } from "../../../proto/gen/specs.ts";
 import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
@@ -77,7 +77,7 @@ export function revertToVersion(
   const before = findFile(tx, noun, wanted.id);
   const version = tx.fileVersions.get(versionId(wanted));
   if (version === undefined)
-    throw new SwarmError("FailedPrecondition", `${noun} ${before.spec.name} no longer has version ${wanted.version}`);
+    throw preconditionError(`${noun} ${before.spec.name} no longer has version ${wanted.version}`);
   const spec = { ...before.spec, templateDriver: version.templateDriver };
   const file = { ...before, spec, current: version.number, toUpdate: [] };
   tx[`${noun}s`].update(file);
@@ -88,8 +88,7 @@ export function revertToVersion(
 export function dropFile(tx: WriteTx, noun: FileKindName, { id, spec }: NormalizedFile): void {
   const users = usersOf(tx, id);
   if (users.length > 0)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `${noun} '${spec.name}' is in use by the following service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`,
     );
   tx[`${noun}s`].remove(id);

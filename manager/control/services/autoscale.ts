@@ -1,6 +1,6 @@
 // How requests that change a service coexist with the autoscaler, which writes the same object.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { FIXED_COUNT_HINT, withReplicaCount, withScaledCount } from "../../../proto/model/service/autoscale.ts";
@@ -61,7 +61,7 @@ export function checkAgainstAutoscaler(
   if (version !== meta.version && isOnlyScaled && staysScaled && !setsOnlyCount) return [];
   if (version !== undefined) checkVersion({ found: meta.version, requested: version });
   const message = `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`;
-  if (setsOnlyCount) throw new SwarmError("FailedPrecondition", message);
+  if (setsOnlyCount) throw preconditionError(message);
   if (spec.autoscale !== undefined && !staysScaled && replicasOf(requested ?? spec) === 0)
     return [`service ${spec.name} has no replicas, and requests no longer start it: set --replicas to run it`];
   return setsCount ? [`the number of replicas is ignored, because ${message}`] : [];

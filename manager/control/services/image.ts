@@ -1,7 +1,7 @@
 // Decides which image digest an incoming spec gets. A digest is valid only for its image name, but clients unaware of
 // digests either drop it from an unchanged name or send it back with a different name.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { IMAGE_DIGEST } from "../../../proto/model/features.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { imageDigestOf, imageWithDigest } from "../../../proto/model/image/service-image.ts";
@@ -46,8 +46,7 @@ export function checkRollbackImage(
   if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
   const reason = whyImageIsLost?.(container);
   if (reason === undefined) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `service ${to.name} cannot roll back to image ${imageWithDigest(container)}: it was not pushed to a registry and ${reason}. Load or pull that image on a running node, or choose another with "tsswarm service update --image"`,
   );
 }

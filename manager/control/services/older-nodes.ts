@@ -1,6 +1,6 @@
 // Finds the nodes that are not upgraded yet, and rejects a spec that would harm them.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/short-list.ts";
 import type { Feature } from "../../../proto/model/feature-finder.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
@@ -21,10 +21,7 @@ export function nodesBelow(view: ReadTx, level: number): readonly NormalizedNode
 export function checkEveryNode(view: ReadTx, { level, what }: Pick<Feature, "level" | "what">): void {
   const names = nodesBelow(view, level).map((node) => nodeName(node));
   if (names.length === 0) return;
-  throw new SwarmError(
-    "FailedPrecondition",
-    `${what} needs every node upgraded: upgrade ${shortList(names, 10)} first`,
-  );
+  throw preconditionError(`${what} needs every node upgraded: upgrade ${shortList(names, 10)} first`);
 }
 
 /** Ingress ports go to every node, and older ones have small netlink buffers. A service keeps what it already has. */

@@ -1,7 +1,7 @@
 // Manual rebalancing: lists the tasks that would move and allows the leader's pass to make that many moves.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../../proto/gen/control.ts";
 import { movesStopFirst } from "../../../proto/model/service/move-plan.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
@@ -51,8 +51,7 @@ function mustBeMovable(view: ReadTx, service: NormalizedService): void {
   const reason = movesStopFirst(service.spec)
     ? "its update order is stop-first, and moving tasks would interrupt it; use `service update --force`"
     : whyImmovable(service, view.tasks.byService(service.id));
-  if (reason !== undefined)
-    throw new SwarmError("FailedPrecondition", `service ${service.spec.name} cannot be rebalanced: ${reason}`);
+  if (reason !== undefined) throw preconditionError(`service ${service.spec.name} cannot be rebalanced: ${reason}`);
 }
 
 /** Stores only the number of moves per service. The pass chooses each move again when it makes it. */

@@ -1,7 +1,7 @@
 // Describes a service that would write to another one's data, and recognizes one that is probably the other, renamed.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { isWithin } from "../../../proto/base/path.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
@@ -49,8 +49,7 @@ export function secondWriterText({ ours, theirs }: Overlap): string {
 export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void {
   const twin = overlapsInStack(view, { spec }).find((overlap) => isTwin(overlap) || isSameDatabase(overlap));
   if (twin !== undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `${secondWriterText(twin)}: if ${spec.name} replaces it, deploy with --prune or remove it first; to run both, deploy them together with "tsswarm stack deploy"`,
     );
 }

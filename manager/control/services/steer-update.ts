@@ -1,7 +1,7 @@
 // Manual control of a rolling update: pause, resume and promote.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
 import { type UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
@@ -61,7 +61,7 @@ export function promoted(status: UpdateStatus, how: string): UpdateStatus {
 function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
   const { updateStatus: status } = service;
   const { name } = service.spec;
-  const no = (message: string): SwarmError => new SwarmError("FailedPrecondition", message);
+  const no = (message: string): SwarmError => preconditionError(message);
   switch (action) {
     case SteerUpdateRequest_Action.PAUSE:
       if (isPaused(status)) throw no(`the update of service ${name} is already paused`);

@@ -1,6 +1,6 @@
 // Starts a traffic canary, and rejects one that could not be judged or would endanger data.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { TrafficCanary, UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
@@ -44,7 +44,7 @@ export function withRequestedCanary(
   const obstacle =
     specObstacle({ ...change, after }) ?? baselineObstacle(tx, { ...change, after }) ?? sizeObstacle(after, canary);
   if (obstacle !== undefined)
-    throw new SwarmError("FailedPrecondition", `service ${after.spec.name} cannot have a traffic canary: ${obstacle}`);
+    throw preconditionError(`service ${after.spec.name} cannot have a traffic canary: ${obstacle}`);
   return after;
 }
 

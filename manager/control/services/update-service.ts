@@ -1,7 +1,7 @@
 // Updates a service to a new spec or rolls it back. The same transaction decides the effect on an update in progress,
 // and the orchestrator's passes then replace the tasks.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
@@ -179,19 +179,16 @@ function forward(spec: NormalizedServiceSpec): Change {
 function rollbackChange(tx: ReadTx, service: NormalizedService, { rollbackTo = 0 }: UpdateRequest): Change {
   const { name } = service.spec;
   if (rollbackTo === 0) {
-    if (service.previousSpec === undefined)
-      throw new SwarmError("FailedPrecondition", `service ${name} does not have a previous spec`);
+    if (service.previousSpec === undefined) throw preconditionError(`service ${name} does not have a previous spec`);
     return { spec: service.previousSpec, action: "rollback", isRollback: true };
   }
   const kept = revisionsOf(tx, service.id);
   const revision = kept.find(({ number }) => number === rollbackTo);
   if (revision === undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `service ${name} has no revision ${rollbackTo} (available: ${kept.map(({ number }) => number).join(", ") || "none"})`,
     );
-  if (rollbackTo === service.revision)
-    throw new SwarmError("FailedPrecondition", `service ${name} is already at revision ${rollbackTo}`);
+  if (rollbackTo === service.revision) throw preconditionError(`service ${name} is already at revision ${rollbackTo}`);
   return { spec: revision.spec, action: `rollback to ${rollbackTo}`, isRollback: true };
 }
 

@@ -1,7 +1,7 @@
 // A deployment being planned: its steps, and a copy of the cluster's objects to simulate them on. Nothing is stored.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
@@ -103,8 +103,7 @@ export class Draft {
       const tx = this.#transactions.begin({ version: 0, atMs: 0 });
       // No real name or ID has this prefix, so a reference that matches only these IDs can never match anything else.
       applyStep({ tx, deployment: this.#options.deployment, newId: () => `:${(this.#ids += 1)}` }, step);
-      if (!tx.fits(Infinity, []))
-        throw new SwarmError("InvalidArgument", "it is too large: shorten its environment or labels");
+      if (!tx.fits(Infinity, [])) throw invalid("it is too large: shorten its environment or labels");
       this.#transactions.close();
     });
   }

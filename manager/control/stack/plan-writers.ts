@@ -1,7 +1,7 @@
 // Keeps a deploy from giving data a second writer that its file does not show: a service that has left the file, or one
 // that hands the data over. Services that write to the same data within one file do so on purpose.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { type Write, currentWrites, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { looksRenamed, secondWriterText } from "../services/second-writer.ts";
@@ -23,8 +23,7 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
   );
   const declare = "list the volume under x-tsswarm.shared_volumes";
   if (renamed !== undefined)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `${secondWriterText(renamed)}: it is not in the file, so deploy with --prune or run "tsswarm service rm ${renamed.theirs.spec.name}" first; to run both, deploy them together${isVolume(renamed.ours) ? ` or ${declare}` : ""}`,
     );
   const other = overlapsOf(draft.real, { ours: writesOf(change.spec), theirs }).find(
@@ -51,8 +50,7 @@ export function withHandovers({ real }: Draft, changes: readonly ServiceChange[]
     const change = byName.get(name);
     if (change === undefined || placed.has(name)) return;
     if (entered.has(name))
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `${lastHandover}, which waits for it, so both would write to the data: remove the old mount in one deploy, and add the new one in the next`,
       );
     entered.add(name);

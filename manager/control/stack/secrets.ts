@@ -2,7 +2,7 @@
 // which keeps it out of responses and backups like any other content.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { FileVersion } from "../../../proto/gen/objects.ts";
 import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
 import { type NormalizedFileVersion, normalizeFileVersion } from "../../../proto/model/objects.ts";
@@ -24,7 +24,7 @@ export function writeFile({ tx, newId }: Writer, step: NormalizedStep): Partial<
   const noun = stepFileKind(step);
   const [staged] = tx.fileVersions.byFile(step.id);
   if (staged === undefined || staged.data.length === 0)
-    throw new SwarmError("FailedPrecondition", "its content was not in the backup: deploy again");
+    throw preconditionError("its content was not in the backup: deploy again");
   tx.fileVersions.remove(staged.id);
   const content = { spec: defined(step.file, "the spec of a step's file"), data: staged.data };
   if (step.action === Action.CREATE) return { objectId: addFile(tx, noun, { id: newId(), ...content }).id };

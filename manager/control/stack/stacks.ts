@@ -2,7 +2,7 @@
 // work.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 import {
   type DeployStackRequest,
@@ -114,7 +114,7 @@ export async function cancelDeployment(
       tx.deployments.update(failedDeployment({ ...deployment, noRollback: false }, reason, tx.atMs));
     else if (deployment?.state === DeploymentState.ROLLING_BACK)
       tx.deployments.update({ ...deployment, deadlineAtMs: 0 });
-    else throw new SwarmError("FailedPrecondition", `stack ${request.stack} has no deploy that can be cancelled`);
+    else throw preconditionError(`stack ${request.stack} has no deploy that can be cancelled`);
   });
   return findDeployment(deps.store.view(), request);
 }
@@ -133,8 +133,7 @@ function checkIdle(view: ReadTx, stack: string): void {
   const other = deploymentOf(view, { stack, requestId: "" });
   if (other === undefined || hasEnded(other)) return;
   const [what, cancel] = other.isRemoval ? ["removed", ""] : ["deployed", `, or stop it with "stack cancel ${stack}"`];
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `stack ${stack} is being ${what} by ${other.author}: wait for that with "stack wait ${stack}"${cancel}`,
   );
 }

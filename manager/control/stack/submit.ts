@@ -1,7 +1,7 @@
 // Stores a planned deployment for the leader's pass. One that needs several transactions is STORING until its last step
 // is written. If it never completes, it has changed nothing, does not block the next, and is deleted.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { Deployment } from "../../../proto/gen/stacks.ts";
 import { DeploymentState, type NormalizedDeployment, withMeta } from "../../../proto/model/service/stack.ts";
 import type { Store } from "../../store/store.ts";
@@ -58,8 +58,7 @@ function writeSome(tx: WriteTx, deployment: NormalizedDeployment, steps: readonl
 }
 
 function overtaken({ stack }: NormalizedDeployment): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `another deploy or removal of stack ${stack} began at the same time, and this one changed nothing: see "stack wait ${stack}"`,
   );
 }

@@ -1,6 +1,6 @@
 // The Stats handler: selects the nodes and services to query for current or historical resource usage.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
 import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/monitoring/stats.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
@@ -97,8 +97,5 @@ function check({ nodeRefs, range, serviceRefs }: StatsRequest): void {
   if ([sinceMs, stepMs, untilMs].some((ms) => ms < 0 || ms % MINUTE_MS !== 0) || stepMs === 0 || untilMs <= sinceMs)
     throw fieldError("range", "the range must be in whole minutes and end after it begins");
   if ((untilMs - sinceMs) / stepMs > STEPS_MAX)
-    throw new SwarmError(
-      "InvalidArgument",
-      `the range has more than ${STEPS_MAX} steps: choose a longer step or a shorter range`,
-    );
+    throw invalid(`the range has more than ${STEPS_MAX} steps: choose a longer step or a shorter range`);
 }

@@ -1,7 +1,7 @@
 // Connects a client to a node's Docker API through the node's agent. The client gets full access to that node.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
@@ -31,8 +31,7 @@ export async function* dialNode(
     throw new SwarmError("Unavailable", `node ${name} is down; see \`tsswarm node ls\``);
   const version = node.description.engineVersion;
   if (version !== "" && levelOfVersion(version) < DIAL_LEVEL)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `node ${name} runs tsswarm ${version}, and reaching it through a manager needs ${firstReleaseOfLevel(DIAL_LEVEL)} or later: upgrade it, or run the command on that node`,
     );
   const value = { node: node.id, user: authorOf(view, context, deps.leaderId) };

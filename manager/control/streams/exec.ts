@@ -1,6 +1,6 @@
 // Exec and attach: validates the client's first frame, finds the task and connects the stream to the task's node.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -50,10 +50,7 @@ export async function* exec(
   deps.admitExec?.(task, open);
   const name = taskName(task);
   if (task.status.state !== TaskState.RUNNING && !awaitsPorts(task))
-    throw new SwarmError(
-      "FailedPrecondition",
-      `task ${name} is not running (state: ${taskStateName(task.status.state)})`,
-    );
+    throw preconditionError(`task ${name} is not running (state: ${taskStateName(task.status.state)})`);
   const node = deps.store.view().nodes.get(task.nodeId);
   if (node === undefined) throw new SwarmError("Unavailable", `the node of task ${name} was removed from the cluster`);
   if (node.status.state === NodeStatus_State.DOWN)

@@ -1,7 +1,7 @@
 // Creates users and rotates their credentials. A certificate is signed after its key's hash is committed, and is valid
 // only while that hash is stored.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import {
   type CreateUserRequest,
@@ -82,16 +82,14 @@ export async function rotateUser(
   const id = await deps.store.update((tx) => {
     const user = resolveUser(tx, request.ref);
     if (user.id === context.user?.id && graceMs < 60_000)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         "rotating your own credential needs --grace 1m or more, or a lost response would lock you out",
       );
     const earlier = user.credentials
       .map((each) => ({ ...each, expiresAtMs: Math.min(each.expiresAtMs, Math.floor(tx.atMs + graceMs)) }))
       .filter(({ expiresAtMs }) => expiresAtMs > tx.atMs);
     if (earlier.length >= CREDENTIALS_MAX)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `user ${user.spec.name} already has ${CREDENTIALS_MAX} valid credentials; rotate without --grace to revoke them`,
       );
     tx.users.update({ ...user, credentials: [newCredential(tx, key, user.credentials[0]), ...earlier] });
@@ -129,7 +127,7 @@ async function issue(
   if (credential === undefined)
     throw new SwarmError("OutOfSequence", `a concurrent rotation replaced the new credential of user ${name}`);
   const [ca] = view.userCas.all();
-  if (ca === undefined) throw new SwarmError("FailedPrecondition", "the user CA is missing: create a user first");
+  if (ca === undefined) throw preconditionError("the user CA is missing: create a user first");
   return {
     user,
     certPem: await signerOf(deps).issueClient(ca, { name, publicKey, expiresAtMs: credential.expiresAtMs }),
@@ -139,6 +137,6 @@ async function issue(
 }
 
 export function signerOf({ userAuthority }: CredentialDeps): Signer {
-  if (userAuthority === undefined) throw new SwarmError("FailedPrecondition", "this manager issues no credentials");
+  if (userAuthority === undefined) throw preconditionError("this manager issues no credentials");
   return userAuthority;
 }

@@ -1,6 +1,6 @@
 // Replaces the user CA, whose key lets its holder pose as a manager to users. Every user then needs a new credential.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RotateUserCaResponse } from "../../../proto/gen/ca-rotation.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
@@ -9,10 +9,7 @@ import { type CredentialDeps, signerOf } from "./credentials.ts";
 
 export async function rotateUserCa(deps: CredentialDeps, { caller }: CallContext): Promise<RotateUserCaResponse> {
   if (caller.kind === "user")
-    throw new SwarmError(
-      "FailedPrecondition",
-      "replacing the user CA would lock you out: run the command as root on a manager",
-    );
+    throw preconditionError("replacing the user CA would lock you out: run the command as root on a manager");
   const root = await signerOf(deps).createRoot();
   const users = await deps.store.update((tx) => {
     for (const { id } of tx.userCas.all()) {

@@ -1,6 +1,6 @@
 // Reads, updates and removes users. credentials.ts creates them.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import type { ListUsersResponse, UpdateUserRequest } from "../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -18,7 +18,7 @@ const PAGE_USERS = 10;
 
 /** By name or full ID. ID prefixes are not accepted, because a short name such as "ci" could select another user. */
 export function resolveUser({ users }: ReadTx, ref: string): NormalizedUser {
-  if (ref === "") throw new SwarmError("InvalidArgument", "a user name or ID is required");
+  if (ref === "") throw invalid("a user name or ID is required");
   return resolve(ref, {
     noun: "user",
     byId: (id) => users.get(id),

@@ -1,6 +1,6 @@
 // `volume forget`: discards a volume's home, so that its task starts on a new, empty volume. Only records change.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
@@ -80,10 +80,7 @@ function findHome(tx: ReadTx, name: string, nodeRef: string): NormalizedVolumeCo
   }
   if (others.length === 0) return home;
   const hostnames = homes.map(({ hostname }) => hostname).sort();
-  throw new SwarmError(
-    "InvalidArgument",
-    `volume ${name} has homes on ${hostnames.join(", ")}: choose one with --node`,
-  );
+  throw invalid(`volume ${name} has homes on ${hostnames.join(", ")}: choose one with --node`);
 }
 
 function nodeIdOf(tx: ReadTx, homes: readonly NormalizedVolumeCopy[], ref: string): string {
@@ -112,8 +109,7 @@ function tasksOn(tx: ReadTx, { homeOf, name, nodeId }: NormalizedVolumeCopy): re
 function checkUnused(tx: ReadTx, tasks: readonly NormalizedTask[], { hostname, name }: NormalizedVolumeCopy): void {
   const running = tasks.find(({ status }) => !isTerminal(status.state));
   if (running === undefined) return;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     `task ${taskName(running)} is running on volume ${name} on node ${hostname}: ${stopAdvice(tx, running)}`,
   );
 }

@@ -1,6 +1,6 @@
 // `volume move`: checks and records a move, which the leader's passes then carry out, or cancels one.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import {
   type CancelVolumeMoveRequest,
@@ -102,8 +102,7 @@ export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest):
   const moves = movesOf(tx, request);
   const [move = moves[0], ...others] = moves.filter((each) => isReversible(tx, each));
   if (move === undefined) throw new SwarmError("NotFound", `volume ${name} is not being moved`);
-  if (others.length > 0)
-    throw new SwarmError("InvalidArgument", `volume ${name} is being moved from several nodes: choose one with --from`);
+  if (others.length > 0) throw invalid(`volume ${name} is being moved from several nodes: choose one with --from`);
   if (!isReversible(tx, move))
     throw preconditionError(
       `volume ${name} is already on ${move.targetHostname}: when its tasks run, move it back with "tsswarm volume move ${name} ${move.sourceHostname}"`,
@@ -162,10 +161,7 @@ function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
     throw new SwarmError("NotFound", `${who} volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
   }
   if (copies.length > 1 && !copies.every(({ shared }) => shared))
-    throw new SwarmError(
-      "InvalidArgument",
-      `volume ${name} has copies on ${nodesOf(tx, copies)}: choose one with --from`,
-    );
+    throw invalid(`volume ${name} has copies on ${nodesOf(tx, copies)}: choose one with --from`);
   const node = tx.nodes.get(copy.nodeId);
   if (node !== undefined) return node;
   throw preconditionError(

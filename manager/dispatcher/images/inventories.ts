@@ -1,7 +1,7 @@
 // Tracks the images on each node and their provenance, as reported to this leader. Provenance is retained after the
 // last copy of an image is gone.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { ImageInventory, InventoryTag } from "../../../proto/gen/blobs.ts";
 import { IMAGES_PER_NODE_MAX } from "./directory.ts";
 
@@ -83,22 +83,17 @@ export class ImageInventories {
 
 /** Throws InvalidArgument if the inventory exceeds its limits. */
 export function checkInventory({ images, tags }: ImageInventory): void {
-  if (images.length > IMAGES_PER_NODE_MAX)
-    throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_PER_NODE_MAX} images`);
+  if (images.length > IMAGES_PER_NODE_MAX) throw invalid(`an inventory lists at most ${IMAGES_PER_NODE_MAX} images`);
   const isLong = ({ architecture, os, stacks, tag }: InventoryTag): boolean =>
     tag.length > TAG_LENGTH_MAX ||
     stacks.join().length > STACKS_LENGTH_MAX ||
     Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
   if (tags.length > IMAGES_PER_NODE_MAX || tags.some(isLong))
-    throw new SwarmError(
-      "InvalidArgument",
-      `an inventory lists at most ${IMAGES_PER_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`,
-    );
+    throw invalid(`an inventory lists at most ${IMAGES_PER_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`);
   for (const { publishedIn } of images) {
     if (publishedIn.length <= PUBLISHED_IN_MAX && publishedIn.every(({ length }) => length <= REPOSITORY_LENGTH_MAX))
       continue;
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `an inventory lists at most ${PUBLISHED_IN_MAX} repositories of ${REPOSITORY_LENGTH_MAX} characters for an image`,
     );
   }

@@ -2,7 +2,7 @@
 // images that are being sent to it. Agents' reports are held in memory and repeated to each new leader.
 
 import { isIPv6 } from "node:net";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type {
   FindImageRequest,
@@ -68,7 +68,7 @@ export class ImageSources {
         Promise.try(() => {
           this.#node(caller);
           if (images.length > IMAGES_PER_NODE_MAX)
-            throw new SwarmError("InvalidArgument", `a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
+            throw invalid(`a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
           return { needs: neededAmong(store.view(), images) };
         }),
     };
@@ -109,11 +109,11 @@ export class ImageSources {
     const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
     if (lists.some((list) => list.length > IMAGES_PER_NODE_MAX))
-      throw new SwarmError("InvalidArgument", `a node can report at most ${IMAGES_PER_NODE_MAX} images at a time`);
+      throw invalid(`a node can report at most ${IMAGES_PER_NODE_MAX} images at a time`);
     lists.flat().forEach(checkDigest);
     if (inventory !== undefined) checkInventory(inventory);
     for (const { digest } of [...(inventory?.images ?? []), ...(inventory?.tags ?? [])]) checkDigest(digest);
-    if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is greater than ${PORT_MAX}`);
+    if (port > PORT_MAX) throw invalid(`port ${port} is greater than ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
     this.#endpoints.set(id, { port, problem: sanitizeLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.report(id, { complete, fetching, gone, has });
@@ -125,7 +125,7 @@ export class ImageSources {
 
   #find(asker: NormalizedNode, { digest, failed }: FindImageRequest): FindImageResponse {
     checkDigest(digest);
-    if (failed.length > FAILED_MAX) throw new SwarmError("InvalidArgument", `more than ${FAILED_MAX} nodes failed`);
+    if (failed.length > FAILED_MAX) throw invalid(`more than ${FAILED_MAX} nodes failed`);
     if (!this.#mayHave(asker.id, digest))
       throw new SwarmError("PermissionDenied", `no task on node ${asker.id} uses image ${digest}`);
     const { nodes } = this.#store.view();
@@ -182,8 +182,7 @@ export class ImageSources {
 }
 
 function checkDigest(digest: string): void {
-  if (!DIGEST.test(digest))
-    throw new SwarmError("InvalidArgument", `invalid digest ${JSON.stringify(digest.slice(0, 100))}`);
+  if (!DIGEST.test(digest)) throw invalid(`invalid digest ${JSON.stringify(digest.slice(0, 100))}`);
 }
 
 function architectureOf({ description }: NormalizedNode): string {

@@ -2,7 +2,7 @@
 // and the call returns once the allocator has committed them.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { AttachContainerRequest, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Attachment } from "../../../proto/gen/objects.ts";
@@ -31,8 +31,7 @@ export function findAttachable(
   { nodeId, ref }: { readonly nodeId: string; readonly ref: string },
 ): NetworkEntry | undefined {
   const [network, ...more] = matchRef(ref, view.networks.all(), { nameIs: ({ spec }) => spec.name === ref });
-  if (more.length > 0)
-    throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
+  if (more.length > 0) throw invalid(`network ${ref} is ambiguous (${more.length + 1} matches found)`);
   const cluster = view.clusters.all()[0]?.spec;
   return network && networkEntry(attachable(view, network, nodeId), { cluster, path: pathMtu(view.nodes.all()) });
 }
@@ -54,7 +53,7 @@ export async function attachContainer(
   try {
     const written = await store.update((tx) => write(tx, requested));
     const { addresses, error } = written.addresses.length > 0 ? written : await abortable(decided.promise, signal);
-    if (error !== "") throw new SwarmError("FailedPrecondition", error);
+    if (error !== "") throw preconditionError(error);
     return addresses;
   } finally {
     unsubscribe();
@@ -111,7 +110,7 @@ function attachable(view: ReadTx, network: NormalizedNetwork, nodeId: string): N
   const { name } = network.spec;
   const node = isEncrypted(network.spec, view.clusters.all()[0]?.spec) ? view.nodes.get(nodeId) : undefined;
   const problem = node && tunnelProblem(node);
-  if (problem !== undefined) throw new SwarmError("FailedPrecondition", `network ${name} is encrypted, but ${problem}`);
+  if (problem !== undefined) throw preconditionError(`network ${name} is encrypted, but ${problem}`);
   if (network.spec.attachable) return network;
   throw new SwarmError(
     "PermissionDenied",
@@ -120,12 +119,9 @@ function attachable(view: ReadTx, network: NormalizedNetwork, nodeId: string): N
 }
 
 function check({ asked, id, names }: AttachRequest): void {
-  if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "an attachment id must be 64 hex digits");
+  if (!/^[0-9a-f]{64}$/.test(id)) throw invalid("an attachment id must be 64 hex digits");
   if (names.length === 0 || names.length > NAMES_MAX || !names.every(isValidAlias))
-    throw new SwarmError("InvalidArgument", `an attachment must have 1 to ${NAMES_MAX} names of 1 to 255 characters`);
+    throw invalid(`an attachment must have 1 to ${NAMES_MAX} names of 1 to 255 characters`);
   if (asked.length > 2 || asked.some((address) => parseAddress(address) === undefined))
-    throw new SwarmError(
-      "InvalidArgument",
-      "an attachment can request at most one address per family, without a prefix length",
-    );
+    throw invalid("an attachment can request at most one address per family, without a prefix length");
 }

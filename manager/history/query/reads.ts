@@ -1,7 +1,7 @@
 // Runs the control API's read functions against a historical state, with no access to the current one.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { Cluster, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ReadPastRequest, ReadPastResponse } from "../../../proto/gen/past.ts";
@@ -44,8 +44,7 @@ export async function* readAt(
     listFiles: (requested) => listFiles(view, requested),
     why: async (requested) => [await why(then, requested, context)],
   } satisfies Reads;
-  if (!Object.hasOwn(reads, method))
-    throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);
+  if (!Object.hasOwn(reads, method)) throw invalid(`history queries do not support "${method}"`);
   const name = method as keyof typeof reads;
   const { responseSerialize } = ControlService[name];
   const user = limitedUser(context);

@@ -3,7 +3,7 @@
 
 import type { Message, RaftId } from "raft-ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
@@ -86,13 +86,10 @@ export class GrpcTransport implements Transport {
   ): void {
     const { receiver, self } = this.#options;
     if (hello.clusterId !== self.clusterId)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `this manager belongs to cluster ${self.clusterId}, not ${hello.clusterId}`,
-      );
+      throw preconditionError(`this manager belongs to cluster ${self.clusterId}, not ${hello.clusterId}`);
     this.prove(hello);
     const rejection = receiver.rejection(hello.program);
-    if (rejection !== undefined) throw new SwarmError("FailedPrecondition", rejection);
+    if (rejection !== undefined) throw preconditionError(rejection);
     receiver.introduced({ raftId: hello.raftId, nodeId: hello.nodeId, addr: hello.addr });
     this.#programs.set(hello.raftId, releaseInfoOrFirst(hello.program));
   }
@@ -103,8 +100,7 @@ export class GrpcTransport implements Transport {
    */
   prove({ raftId, nodeId, to }: Pick<Member, "raftId" | "nodeId"> & { readonly to: RaftId }): void {
     const { self } = this.#options;
-    if (to !== self.raftId)
-      throw new SwarmError("FailedPrecondition", `raft member ${to} is not, or is no longer, at ${self.addr}`);
+    if (to !== self.raftId) throw preconditionError(`raft member ${to} is not, or is no longer, at ${self.addr}`);
     const known = this.#peers.get(raftId)?.peer.nodeId ?? "";
     if (raftId === self.raftId || (known !== "" && known !== nodeId))
       throw new SwarmError("PermissionDenied", `node ${nodeId} is not raft member ${raftId}`);

@@ -1,7 +1,7 @@
 // The receiving side of Raft streams. A stream starts with the sender's identity and ends when that member is removed.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { because } from "../../../proto/base/reason.ts";
@@ -53,7 +53,7 @@ async function* takeMessages(
   try {
     for await (const { part } of untilAborted(frames, context.signal)) {
       if (raftId === undefined) {
-        if (part?.$case !== "hello") throw new SwarmError("InvalidArgument", "a Raft stream must begin with a hello");
+        if (part?.$case !== "hello") throw invalid("a Raft stream must begin with a hello");
         raftId = part.value.raftId;
         admit({ transport, receiver, checkPeer }, part.value, context);
         closed = transport.opened(raftId);
@@ -79,7 +79,7 @@ function admit(
   context: CallContext,
 ): void {
   if (hello.addr.length > ADDR_LENGTH_MAX)
-    throw new SwarmError("InvalidArgument", `invalid address: ${hello.addr.length} characters is too long`);
+    throw invalid(`invalid address: ${hello.addr.length} characters is too long`);
   const nodeId = nodeOf(context);
   if (receiver.isRemoved(hello.raftId)) throw removedError();
   checkPeer(context.caller);

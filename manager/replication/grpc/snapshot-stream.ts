@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { RaftService, type RaftSnapshotChunk } from "../../../proto/gen/raft.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
@@ -61,18 +61,14 @@ export async function readSnapshot(parts: AsyncIterable<RaftSnapshotChunk>): Pro
   const part = first.done === true ? undefined : first.value.part;
   const read = part?.$case === "message" ? messageFromWire(part.value) : undefined;
   if (read?.message.type !== "snap")
-    throw new SwarmError(
-      "InvalidArgument",
-      "a snapshot must begin with its message; check that all managers run the same version",
-    );
+    throw invalid("a snapshot must begin with its message; check that all managers run the same version");
   return { ...read, chunks: chunks(iterator) };
 }
 
 async function* chunks(iterator: AsyncIterator<RaftSnapshotChunk>): AsyncGenerator<Uint8Array, void, undefined> {
   for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
     const { part } = next.value;
-    if (part?.$case !== "chunk")
-      throw new SwarmError("InvalidArgument", "a snapshot must contain only chunks after its message");
+    if (part?.$case !== "chunk") throw invalid("a snapshot must contain only chunks after its message");
     yield part.value;
   }
 }

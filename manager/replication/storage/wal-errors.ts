@@ -1,7 +1,7 @@
 // Errors for a log that is corrupt or cannot be written.
 
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
 
 const RECOVERY =
   "If the cluster has other managers, run `tsswarm swarm leave --force` on this node, then join it again as a manager; " +
@@ -9,8 +9,7 @@ const RECOVERY =
 
 /** The log on disk differs from what was written. It is neither opened nor truncated. */
 export function damagedLogError(what: { readonly path: string; readonly detail: string }): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `the manager's log is damaged at ${what.path}: ${what.detail}. Nothing was changed. ${RECOVERY}`,
   );
 }

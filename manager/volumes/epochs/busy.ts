@@ -1,7 +1,7 @@
 // Says whether something is about to change which copy of a volume is current, so that such operations exclude each
 // other.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
@@ -40,5 +40,5 @@ export function restoreOrActivationOn(tx: ReadTx, name: string): VolumeOperation
 export function checkNoOperation(tx: ReadTx, name: string, overrides: readonly VolumeOperation["kind"][] = []): void {
   const operation = operationOn(tx, name);
   if (operation !== undefined && !overrides.includes(operation.kind))
-    throw new SwarmError("FailedPrecondition", `${operation.message}: try again when that has finished`);
+    throw preconditionError(`${operation.message}: try again when that has finished`);
 }

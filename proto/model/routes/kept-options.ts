@@ -2,7 +2,7 @@
 // that it knows options by sending at least one message of them, which may be empty. An empty one is never stored.
 
 import { equalValues } from "../../base/equal.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { preconditionError } from "../../base/errors.ts";
 import { type RouteConfig, type RouteList, RouteOptions } from "../../gen/route-specs.ts";
 
 /** Returns a request for exactly these routes. */
@@ -26,8 +26,7 @@ export function keptRoutes(
     return { routes: routes.map((route) => (equalValues(route.options, RouteOptions.create()) ? bare(route) : route)) };
   if (!hasOptions(stored)) return requested;
   if (equalValues(routes, stored?.routes.map(bare))) return stored;
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     "the service's routes have options that this client would remove: change them with tsswarm 0.4.0 or later",
   );
 }

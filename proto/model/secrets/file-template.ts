@@ -2,7 +2,7 @@
 // validate them and nodes render them. Template engine errors may quote their input, so they are passed on only if it
 // is not secret.
 
-import { SwarmError, errorText } from "../../base/errors.ts";
+import { errorText, invalid } from "../../base/errors.ts";
 import { type Template, compileFileTemplateText } from "../../base/template.ts";
 import { FILE_BYTES_MAX, type FileKindName } from "./files.ts";
 import { type TemplateContext, checkTemplateFields } from "../task/template.ts";
@@ -37,7 +37,7 @@ export function checkFileTemplate(file: FileTemplate): void {
     const why = isSafe
       ? errorText(error)
       : "details are hidden because they would quote the secret; to see them, create it as a config with the secret values removed";
-    throw new SwarmError("InvalidArgument", `${file.noun} ${file.name} is not a valid template: ${why}`);
+    throw invalid(`${file.noun} ${file.name} is not a valid template: ${why}`);
   }
 }
 
@@ -60,7 +60,7 @@ export function renderFileTemplate(file: FileTemplate, { byTarget, env, context 
       error instanceof SafeError
         ? error.message
         : "a function got an invalid argument, or rendering exceeded the step limit";
-    throw new SwarmError("InvalidArgument", `failed to expand templated ${file.noun} ${file.name}: ${why}`);
+    throw invalid(`failed to expand templated ${file.noun} ${file.name}: ${why}`);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { never } from "../../base/assert.ts";
 import { type CronSchedule, type RestartPolicy, RestartPolicy_Condition } from "../../gen/specs.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { preconditionError } from "../../base/errors.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
 
 type Spec = Pick<NormalizedServiceSpec, "mode">;
@@ -75,5 +75,5 @@ export function withReplicas(
   if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
   if (mode.$case === "replicatedJob")
     return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
-  throw new SwarmError("FailedPrecondition", errorMessage);
+  throw preconditionError(errorMessage);
 }

@@ -1,6 +1,6 @@
 // The limits on the size of a stack, which the CLI and the managers both check.
 
-import { SwarmError } from "../../base/errors.ts";
+import { invalid } from "../../base/errors.ts";
 
 /** Per stack, counting services, networks, secrets and configs. */
 const OBJECTS_MAX = 2_000;
@@ -15,8 +15,7 @@ export function checkStackSize({
   readonly bytes?: number;
 }): void {
   if (objects <= OBJECTS_MAX && bytes <= MIB_MAX * 1_048_576) return;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `a stack can have at most ${OBJECTS_MAX} services, networks, secrets and configs, and ${MIB_MAX} MiB in total: split it`,
   );
 }

@@ -1,7 +1,7 @@
 // Builds a task's template context and renders its hostname. The node sets the hostname and the leader sends it to the
 // task's peers, so both use this code.
 
-import { SwarmError } from "../../base/errors.ts";
+import { invalid } from "../../base/errors.ts";
 import type { Platform } from "../../gen/specs.ts";
 import { isKernelHostName } from "./host-name.ts";
 import type { NormalizedTask } from "../objects.ts";
@@ -32,8 +32,7 @@ export function hostnameOf(task: NormalizedTask, node: TemplateNode): string {
   if (!isTemplate(text)) return text;
   const hostname = renderTemplate(text, templateContextOf(task, node));
   if (isKernelHostName(hostname)) return hostname;
-  throw new SwarmError(
-    "InvalidArgument",
+  throw invalid(
     `hostname ${JSON.stringify(text)} expands to ${JSON.stringify(hostname)}, which is not a valid hostname: use at most 64 bytes, without control characters`,
   );
 }

@@ -3,7 +3,7 @@
 
 import { BoundedMap } from "../../base/bounded-map.ts";
 import { cached } from "../../base/cached.ts";
-import { SwarmError, unlessInvalid } from "../../base/errors.ts";
+import { invalid, unlessInvalid } from "../../base/errors.ts";
 import { type Template, compileFileTemplateText } from "../../base/template.ts";
 
 /** The data available to a template. */
@@ -57,8 +57,7 @@ export function checkTemplateFields({ fields }: Template): void {
   for (const path of fields) {
     const name = path.join(".");
     if (name.startsWith(LABELS) || FIELDS.some((field) => isWithin(field, name))) continue;
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `template parsing error: unknown field .${name}; valid fields are ${FIELDS.map((field) => `.${field}`).join(", ")}`,
     );
   }
@@ -90,6 +89,6 @@ export function renderTemplate(text: string, info: TemplateContext): string {
   if (!isTemplate(text)) return text;
   const filled = compile(text)(info, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `a template expands to more than ${TEXT_BYTES_MAX} bytes`);
+    throw invalid(`a template expands to more than ${TEXT_BYTES_MAX} bytes`);
   return filled;
 }

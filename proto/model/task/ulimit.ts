@@ -1,6 +1,6 @@
 // Parses and validates ulimits, with the names that Docker accepts.
 
-import { SwarmError } from "../../base/errors.ts";
+import { invalid } from "../../base/errors.ts";
 import type { Ulimit } from "../../gen/specs.ts";
 
 export const ULIMIT_NAMES: readonly string[] = [
@@ -27,7 +27,7 @@ export const ULIMIT_NAMES: readonly string[] = [
  */
 export function parseUlimit(text: string): Ulimit {
   const match = /^([a-z]+)=(-?\d+)(?::(-?\d+))?$/.exec(text);
-  if (match === null) throw new SwarmError("InvalidArgument", `invalid ulimit "${text}": it must be NAME=SOFT[:HARD]`);
+  if (match === null) throw invalid(`invalid ulimit "${text}": it must be NAME=SOFT[:HARD]`);
   const [, name = "", soft = "", hard] = match;
   return { name, soft: Number(soft), hard: Number(hard ?? soft) };
 }
@@ -35,10 +35,7 @@ export function parseUlimit(text: string): Ulimit {
 /** Throws InvalidArgument for an unknown name or a soft limit above the hard one. -1 is unlimited. */
 export function checkUlimit({ name, soft, hard }: Ulimit): void {
   if (!ULIMIT_NAMES.includes(name))
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid ulimit ${JSON.stringify(name)}: it must be one of ${ULIMIT_NAMES.join(", ")}`,
-    );
+    throw invalid(`invalid ulimit ${JSON.stringify(name)}: it must be one of ${ULIMIT_NAMES.join(", ")}`);
   if (hard >= 0 && (soft < 0 || soft > hard))
-    throw new SwarmError("InvalidArgument", `ulimit ${name}: the soft limit ${soft} is above the hard limit ${hard}`);
+    throw invalid(`ulimit ${name}: the soft limit ${soft} is above the hard limit ${hard}`);
 }

@@ -1,6 +1,6 @@
 // Endpoints: the public addresses at which a user reaches the managers, stored as host:port.
 
-import { SwarmError } from "../../base/errors.ts";
+import { invalid } from "../../base/errors.ts";
 import { parseAddress, printAddress } from "../../base/ip.ts";
 import type { UserSpec } from "../../gen/users.ts";
 import { DEFAULTS } from "../defaults.ts";
@@ -13,14 +13,12 @@ export function normalizeEndpoint(text: string): string {
   const [, bracketed, plain = "", port = DEFAULTS.clusterPort] = ENDPOINT.exec(text) ?? [];
   const host = normalizeHost(bracketed ?? plain);
   if (host === undefined || Number(port) < 1 || Number(port) > 65_535)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid endpoint ${JSON.stringify(text.slice(0, 80))}: expected HOST[:PORT], such as swarm.example.com or [2001:db8::1]:2377`,
     );
   // Clients send the host as the TLS server name, and this one selects the server for nodes.
   if (host === "swarm-manager")
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid endpoint "${host}": that name is reserved for nodes; use the host's full name or its address`,
     );
   return `${host.includes(":") ? `[${host}]` : host}:${Number(port)}`;

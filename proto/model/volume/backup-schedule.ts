@@ -2,7 +2,7 @@
 // volumes of a service can have one.
 
 import type { UnixMs } from "../../base/clock.ts";
-import { SwarmError } from "../../base/errors.ts";
+import { invalid } from "../../base/errors.ts";
 import type { BackupRetention, BackupSchedule } from "../../gen/backup-specs.ts";
 import type { BackupState, ScheduleState } from "../../gen/backups.ts";
 import { type Mount, Mount_Type, type ServiceSpec } from "../../gen/specs.ts";
@@ -38,7 +38,7 @@ export function timesKey({ cron, timeZone }: BackupTimes): string {
 /** The first run after `after`. Throws InvalidArgument. */
 export function nextBackupAtMs({ cron, timeZone = "" }: BackupTimes, after: UnixMs): UnixMs {
   const next = nextRun(parseCron(cron), { offset: zoneOffset(timeZone), after });
-  if (next === undefined) throw new SwarmError("InvalidArgument", `invalid schedule "${cron}": it matches no date`);
+  if (next === undefined) throw invalid(`invalid schedule "${cron}": it matches no date`);
   return next;
 }
 

@@ -1,7 +1,7 @@
 // Resolves a copy's destination by the rules of `docker cp`, which are the same in both directions. Pure.
 
 import { join, posix } from "node:path";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { IS_WINDOWS } from "../../host-files.ts";
 
 export interface CopySide {
@@ -31,15 +31,13 @@ export function denotesDirectory(typed: string): boolean {
 /** Returns the path of the copy. Throws InvalidArgument. */
 export function targetOf({ from, to }: Readonly<Record<"from" | "to", CopySide>>): string {
   const notDir = [from, to].find(({ kind, typed }) => kind === "other" && denotesDirectory(typed));
-  if (notDir !== undefined) throw new SwarmError("InvalidArgument", `${notDir.typed}: not a directory`);
+  if (notDir !== undefined) throw invalid(`${notDir.typed}: not a directory`);
   if (to.kind === "folder") {
     const name = posix.basename(from.typed);
     if (/^\.{0,2}$/.test(name)) return to.path;
     return to.isHost === true ? join(to.path, name) : posix.join(to.path, name);
   }
-  if (to.kind === "other" && from.kind === "folder")
-    throw new SwarmError("InvalidArgument", `cannot copy a directory to a file: ${to.typed}`);
-  if (from.kind === "other" && denotesDirectory(to.typed))
-    throw new SwarmError("InvalidArgument", `no such directory: ${to.typed}`);
+  if (to.kind === "other" && from.kind === "folder") throw invalid(`cannot copy a directory to a file: ${to.typed}`);
+  if (from.kind === "other" && denotesDirectory(to.typed)) throw invalid(`no such directory: ${to.typed}`);
   return to.path;
 }

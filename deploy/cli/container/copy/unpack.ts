@@ -4,7 +4,7 @@
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { type TarEntry, TarReader, type TarSink } from "../../../../native/index.ts";
-import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { isHostName } from "../../host-files.ts";
 import { byteString } from "./pack.ts";
 
@@ -48,7 +48,7 @@ class Files implements TarSink {
     const old = fs.lstatSync(file, { throwIfNoEntry: false });
     if (old !== undefined && old.isDirectory() !== (entry.kind === "directory")) {
       const [is, comes] = old.isDirectory() ? ["directory", "non-directory"] : ["non-directory", "directory"];
-      throw new SwarmError("FailedPrecondition", `cannot overwrite ${is} "${file.toString()}" with ${comes}`);
+      throw preconditionError(`cannot overwrite ${is} "${file.toString()}" with ${comes}`);
     }
     if (entry.kind === "directory") {
       this.#directories.add(path);

@@ -1,7 +1,7 @@
 // `tsswarm node add`: turns a host into a node over SSH. It stores no progress. Each run reads the host's state and does
 // what is missing, which makes it safe to interrupt and to repeat.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { parseDuration, printBytes } from "../../../../proto/base/units.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
@@ -55,8 +55,7 @@ export async function addHost(context: Context, destination: string, options: Ad
 async function readCluster(context: Context): Promise<Pick<Job, "clusterId" | "managerAddr">> {
   const { advertiseAddr, clusterId, isManager } = await (await context.local()).info({}, { signal: context.signal });
   if (isManager) return { clusterId, managerAddr: advertiseAddr };
-  throw new SwarmError(
-    "FailedPrecondition",
+  throw preconditionError(
     'this node is not a manager; run the command on a manager, select one with --context or -H, or run "tsswarm swarm init"',
   );
 }
@@ -104,14 +103,11 @@ async function joinCluster(job: Job, state: HostState, token: string): Promise<s
   // A daemon with another state directory reveals its membership only once it runs.
   checkMembership(state, clusterId);
   if (state.membership !== undefined)
-    throw new SwarmError("FailedPrecondition", "the daemon that was started is already a node of this cluster");
+    throw preconditionError("the daemon that was started is already a node of this cluster");
   await join(host, { managerAddr, options, token });
   const { membership } = await readHostState(host);
   if (membership?.clusterId !== clusterId)
-    throw new SwarmError(
-      "FailedPrecondition",
-      'the host is not in this cluster after joining; see "journalctl -u tsswarmd" on it',
-    );
+    throw preconditionError('the host is not in this cluster after joining; see "journalctl -u tsswarmd" on it');
   detail(context, `Joined as node ${membership.nodeId}`);
   return membership.nodeId;
 }

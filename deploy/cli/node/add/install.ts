@@ -1,6 +1,6 @@
 // Uploads and installs the package, starts the daemon and runs `doctor`. Each script can be repeated from any state.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { type HostState, readHostState } from "./host-state.ts";
 import type { PackageFile, PackageFormat } from "./package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
@@ -80,8 +80,5 @@ export async function runDoctor(host: RemoteHost): Promise<readonly string[]> {
       .map((line) => line.slice(verdict.length).trim().replace(/ {2,}/, ": "));
   if (code === 0) return checks("without");
   const problems = [...checks("MISSING"), stderr].join("\n").trim();
-  throw new SwarmError(
-    "FailedPrecondition",
-    `fix these problems, which "tsswarm doctor" found on the host:\n${problems}`,
-  );
+  throw preconditionError(`fix these problems, which "tsswarm doctor" found on the host:\n${problems}`);
 }

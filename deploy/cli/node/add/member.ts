@@ -1,6 +1,6 @@
 // Handles a host that is already a node of this cluster. It gets the labels, but its role and availability never change.
 
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { nodeName } from "../../../../proto/model/node-name.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { changeNode } from "../../../client/operations/node/change.ts";
@@ -22,8 +22,7 @@ export async function checkMember(context: Context, nodeId: string, options: Add
       : [`--availability ${availability}`]),
   ];
   if (differences.length > 0)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the host is already node ${nodeName(node)}, with other settings; to change them, run "tsswarm node update ${differences.join(" ")} ${nodeId}"`,
     );
   detail(context, `Already in this cluster as node ${nodeId}`);

@@ -1,6 +1,6 @@
 // Decides whether a host can be added, before anything on it changes. Pure.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import type { HostState } from "./host-state.ts";
 import type { PackageFile } from "./package-file.ts";
@@ -9,7 +9,7 @@ import type { PackageFile } from "./package-file.ts";
 const TOKEN_FILE_LEVEL = 3;
 const FORMATS = { deb: "the Debian package", archive: "the tar archive" } as const;
 
-const failure = (message: string): SwarmError => new SwarmError("FailedPrecondition", message);
+const failure = (message: string): SwarmError => preconditionError(message);
 
 /** Throws unless the host is in no cluster or in this one. */
 export function checkMembership({ membership, stateError }: HostState, clusterId: string): void {

@@ -4,7 +4,13 @@ import { spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, unlessInvalid } from "../../../../proto/base/errors.ts";
+import {
+  type SwarmError,
+  errorText,
+  invalid,
+  preconditionError,
+  unlessInvalid,
+} from "../../../../proto/base/errors.ts";
 import { SSH_FAILED, sshArguments } from "../../../client/transport/ssh-arguments.ts";
 import type { Context } from "../../context.ts";
 import { type SshEndpoint, parseEndpoint } from "../../../client/contexts/endpoint.ts";
@@ -71,7 +77,7 @@ export function remoteHost(context: Context, destination: string): RemoteHost {
 }
 
 function failure(reason: string, fix: string | undefined): SwarmError {
-  return new SwarmError("FailedPrecondition", fix === undefined ? reason : `${reason}\nTo fix it, ${fix}.`);
+  return preconditionError(fix === undefined ? reason : `${reason}\nTo fix it, ${fix}.`);
 }
 
 function checked({ code, stderr, stdout }: ScriptResult): ScriptResult {

@@ -2,7 +2,7 @@
 // rejects.
 
 import { type Command, Option } from "commander";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parseInteger } from "../../../../proto/base/integer.ts";
 import { parseBytes } from "../../../../proto/base/units.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
@@ -92,6 +92,6 @@ export function withoutHealth(
 ): NormalizedServiceSpec {
   if (given["healthcheck"] !== false) return spec;
   if (Object.keys(given).some((name) => name.startsWith("health") && name !== "healthcheck"))
-    throw new SwarmError("InvalidArgument", "--no-healthcheck conflicts with --health-* options");
+    throw invalid("--no-healthcheck conflicts with --health-* options");
   return CONTAINER.set(spec, { healthcheck: { test: ["NONE"] } });
 }

@@ -1,6 +1,6 @@
 // The repeatable flags whose items need their own parsing or matching: variables, mounts, ports, ulimits and hosts.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { Mount, PortConfig, Ulimit } from "../../../../proto/gen/specs.ts";
 import { protocolName } from "../../../../proto/model/network/port.ts";
@@ -80,6 +80,6 @@ export const HOSTS: ListFlag<string> = {
 /** Converts Docker's "name:ip" to the stored form, "ip name", as in /etc/hosts. */
 function parseHost(text: string): readonly string[] {
   const match = /^([^:=]+)[:=](.+)$/.exec(text);
-  if (match === null) throw new SwarmError("InvalidArgument", `bad format for --host: "${text}": it must be HOST:IP`);
+  if (match === null) throw invalid(`bad format for --host: "${text}": it must be HOST:IP`);
   return [`${(match[2] ?? "").replace(/^\[|\]$/g, "")} ${match[1] ?? ""}`];
 }

@@ -1,6 +1,6 @@
 // The flags --mode and --replicas. The mode is chosen at create and cannot be changed.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parseReplicas } from "../../../../proto/fields/text-forms.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { SERVICE_MODES, withReplicas } from "../../../../proto/model/service/mode.ts";
@@ -23,7 +23,7 @@ export function parseServiceMode(name: string): Mode {
     case "global-job":
       return { $case: "globalJob", value: { schedule: undefined } };
     default:
-      throw new SwarmError("InvalidArgument", `Unknown mode: ${name}, only ${SERVICE_MODES.join(", ")} supported`);
+      throw invalid(`Unknown mode: ${name}, only ${SERVICE_MODES.join(", ")} supported`);
   }
 }
 

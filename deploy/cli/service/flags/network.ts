@@ -1,7 +1,7 @@
 // The --network flag of services, and the mapping between network names and IDs.
 
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parsePair } from "../../../../proto/fields/text-forms.ts";
 import { NetworkAttachmentConfig } from "../../../../proto/gen/specs.ts";
 import type { Context } from "../../context.ts";
@@ -38,17 +38,13 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
         options.push(parsePair(value));
         break;
       default:
-        throw new SwarmError(
-          "InvalidArgument",
+        throw invalid(
           `invalid network "${text}": invalid field key ${key}; valid keys are name, alias, ip and driver-opt`,
         );
     }
   }
   if (attachment.target === "")
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid network "${text}": the name of the network is missing (name=NAME)`,
-    );
+    throw invalid(`invalid network "${text}": the name of the network is missing (name=NAME)`);
   return { ...NetworkAttachmentConfig.create(), ...attachment, driverOptions: Object.fromEntries(options) };
 }
 

@@ -1,7 +1,7 @@
 // Parses Docker's comma-separated mount syntax: `--mount source=data,target=/a,readonly`.
 
 import { parseBytes } from "../../../../proto/base/units.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { Mount, Mount_Type, MountedImage } from "../../../../proto/gen/specs.ts";
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
 
@@ -24,10 +24,7 @@ const readOnly: Setter = (draft, { key, value }) => void (draft.readOnly = flag(
 const recursive: Setter = (draft, { value = "" }) => {
   const valid = ["enabled", "disabled", "writable", "readonly"];
   if (!valid.includes(value))
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid value for bind-recursive: ${value}: it must be one of ${valid.join(", ")}`,
-    );
+    throw invalid(`invalid value for bind-recursive: ${value}: it must be one of ${valid.join(", ")}`);
   draft.bindNonRecursive = value === "disabled";
   draft.bindReadOnlyNonRecursive = value === "writable";
 };
@@ -86,7 +83,7 @@ function mountType(value: string): Mount_Type {
   const name = value.toLowerCase();
   const type = Object.hasOwn(TYPES, name) ? TYPES[name] : undefined;
   if (type !== undefined) return type;
-  throw new SwarmError("InvalidArgument", `invalid mount type "${value}": it must be volume, bind, tmpfs or image`);
+  throw invalid(`invalid mount type "${value}": it must be volume, bind, tmpfs or image`);
 }
 
 function nameOf(type: Mount_Type): string {
@@ -97,22 +94,22 @@ function nameOf(type: Mount_Type): string {
 function pair({ key, value = "" }: Parameters<Setter>[1]): Readonly<Record<string, string>> {
   const at = value.indexOf("=");
   const name = at < 0 ? value : value.slice(0, at);
-  if (name === "") throw new SwarmError("InvalidArgument", `invalid value for ${key}: ${value}: it must be KEY=VALUE`);
+  if (name === "") throw invalid(`invalid value for ${key}: ${value}: it must be KEY=VALUE`);
   return { [name]: at < 0 ? "" : value.slice(at + 1) };
 }
 
 function flag(key: string, value: string | undefined): boolean {
   if (value === undefined || value === "true" || value === "1") return true;
   if (value === "false" || value === "0") return false;
-  throw new SwarmError("InvalidArgument", `invalid value for ${key}: ${value}: it must be true or false`);
+  throw invalid(`invalid value for ${key}: ${value}: it must be true or false`);
 }
 
 function octal(value: string): number {
   if (!/^[0-7]{1,4}$/.test(value))
-    throw new SwarmError("InvalidArgument", `invalid value for tmpfs-mode: ${value}: it must be octal, such as 1777`);
+    throw invalid(`invalid value for tmpfs-mode: ${value}: it must be octal, such as 1777`);
   return Number.parseInt(value, 8);
 }
 
 function invalidMount(text: string, reason: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid mount "${text}": ${reason}`);
+  return invalid(`invalid mount "${text}": ${reason}`);
 }

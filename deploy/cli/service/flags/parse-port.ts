@@ -1,6 +1,6 @@
 // Parses `--publish`, in the short form `8080:80/tcp` and the long form `published=8080,target=80,mode=host`.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import { protocolName } from "../../../../proto/model/network/port.ts";
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
@@ -118,5 +118,5 @@ function portNumber(value: string, text: string): number {
 }
 
 function invalidPublish(text: string, reason: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid publish "${text}": ${reason}`);
+  return invalid(`invalid publish "${text}": ${reason}`);
 }

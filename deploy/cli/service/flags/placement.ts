@@ -1,6 +1,6 @@
 // The placement flags that need their own parsing or matching: constraints, preferences and generic resources.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { PLACEMENT } from "../../../../proto/fields/placement.ts";
 import { RESERVATIONS } from "../../../../proto/fields/resources.ts";
 import type { GenericResource, PlacementPreference } from "../../../../proto/gen/specs.ts";
@@ -11,8 +11,7 @@ import type { ListFlag } from "./types.ts";
 function preferenceOf(text: string): PlacementPreference {
   const [, spread] = /^\s*spread\s*=\s*(.*?)\s*$/.exec(text) ?? [];
   if (spread === undefined)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `invalid placement preference "${text}": it must have the form spread=KEY, for example spread=node.labels.zone`,
     );
   return { spread };

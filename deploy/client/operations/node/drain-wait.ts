@@ -1,6 +1,6 @@
 // Watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { drainLimitMs } from "../../../../proto/model/routes/drain.ts";
@@ -142,7 +142,7 @@ function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly 
     ...indented(blocked),
     `The drain continues in the background. Remove the cause or make room on another node${force}.`,
   ];
-  return new SwarmError("FailedPrecondition", lines.join("\n"));
+  return preconditionError(lines.join("\n"));
 }
 
 function indented(lines: readonly string[]): readonly string[] {

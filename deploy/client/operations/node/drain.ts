@@ -1,6 +1,6 @@
 // Takes nodes out of service, or plans to.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
@@ -79,7 +79,7 @@ export async function planDrain(
   const plan = await control.planDrain(request, { signal: client.signal });
   // An older leader would drain the node and leave its volumes behind.
   if (moveVolumes && plan.moves === undefined)
-    throw new SwarmError("FailedPrecondition", "the leader is too old for --move-volumes: upgrade the managers");
+    throw preconditionError("the leader is too old for --move-volumes: upgrade the managers");
   return plan;
 }
 

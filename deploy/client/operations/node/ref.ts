@@ -1,6 +1,6 @@
 // Resolves the node references that users type.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { OperationClient } from "../../operation.ts";
 
 /** "self" is the node the command runs on. */
@@ -8,9 +8,6 @@ export async function nodeRef(client: OperationClient, ref: string): Promise<str
   if (ref !== "self") return ref;
   const info = await (await client.local()).info({}, { signal: client.signal });
   if (info.nodeId === "")
-    throw new SwarmError(
-      "FailedPrecondition",
-      "this node is not part of a swarm; use 'tsswarm swarm init' or 'tsswarm swarm join' first",
-    );
+    throw preconditionError("this node is not part of a swarm; use 'tsswarm swarm init' or 'tsswarm swarm join' first");
   return info.nodeId;
 }

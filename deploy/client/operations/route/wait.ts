@@ -2,7 +2,7 @@
 
 import { type RouterStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { DNS_LIMITS_MS } from "../../../../proto/model/routes/acme-dns.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/short-list.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type Routing, type Site, closedTaskLines, errorOf, fetchRouting, isReady } from "../../queries/routes.ts";
@@ -129,8 +129,7 @@ function notServed(obstacles: readonly Obstacle[]): SwarmError {
   const texts = [...new Set(obstacles.map(({ text }) => text))];
   const more = texts.length > SHOWN_MAX ? [`and ${texts.length - SHOWN_MAX} more`] : [];
   const lines = [...texts.slice(0, SHOWN_MAX), ...more].map((text) => `\n  ${text}`).join("");
-  return new SwarmError(
-    "FailedPrecondition",
+  return preconditionError(
     `the change is saved, but its routes are not served yet; \`tsswarm route ls\` shows their state:${lines}`,
   );
 }

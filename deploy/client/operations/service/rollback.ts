@@ -1,6 +1,6 @@
 // Restores a service's previous spec or an earlier revision, or plans that.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { Service } from "../../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
@@ -34,7 +34,7 @@ export async function planRollbackService(
   const service = await currentService(client, ref);
   const spec = await earlierSpec(client, service, revision);
   const missing = revision === 0 ? "previous specification" : `revision ${revision}`;
-  if (spec === undefined) throw new SwarmError("FailedPrecondition", `service ${ref} has no ${missing}`);
+  if (spec === undefined) throw preconditionError(`service ${ref} has no ${missing}`);
   // Older managers plan an update, in which absent schedules would keep the current ones.
   const backups = spec.backups ?? (service.spec.backups && { schedules: [] });
   const imageVolumes = await imageVolumesOf(client, spec);

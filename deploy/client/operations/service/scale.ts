@@ -1,6 +1,6 @@
 // Sets the number of a service's replicas.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { FIXED_COUNT_HINT } from "../../../../proto/model/service/autoscale.ts";
 import { withReplicas } from "../../../../proto/model/service/mode.ts";
@@ -30,7 +30,6 @@ export async function scaleService(
 
 /** Rejects an autoscaled service even if it has that many replicas now, because they would not stay. */
 function scaledSpec(spec: NormalizedServiceSpec, replicas: number): NormalizedServiceSpec {
-  if (spec.autoscale !== undefined)
-    throw new SwarmError("FailedPrecondition", `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`);
+  if (spec.autoscale !== undefined) throw preconditionError(`service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`);
   return { ...spec, mode: withReplicas(spec.mode, replicas, WRONG_MODE) };
 }

@@ -1,7 +1,7 @@
 // What a missing `stack deploy --allow` means: existing services neither lose a privilege nor restart because of a
 // setting that earlier deploys ignored, and such a setting does not fail a deploy while a manager is too old for it.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { setValue } from "../../../../proto/fields/stored.ts";
 import type { ContainerSpec, Mount, ServiceSpec } from "../../../../proto/gen/specs.ts";
@@ -73,8 +73,7 @@ function checkNoneLost(withheld: ConvertedStack["withheld"], deployed: Deployed)
         : setValue(CONTAINER.empty, container, PRIVILEGES[each]) !== undefined;
     const lost = privileges.filter(has);
     if (lost.length > 0)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         `service ${name} would lose ${lost.join(", ")}: add --allow ${lost.join(",")}, or remove the setting from the file`,
       );
   }

@@ -1,6 +1,6 @@
 // Waits until the nodes have applied a change to the tunnel, and names those that have not.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/short-list.ts";
 import type { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
 import { poll } from "../../follow.ts";
@@ -80,7 +80,7 @@ export function failureOf({ error, name }: NodeTunnel): string {
 }
 
 function unfinished({ what }: TunnelChange, reason: string): SwarmError {
-  return new SwarmError("FailedPrecondition", `${what} is saved, but not every node has applied it; ${reason}`);
+  return preconditionError(`${what} is saved, but not every node has applied it; ${reason}`);
 }
 
 function namesOf(nodes: readonly NodeTunnel[]): string {

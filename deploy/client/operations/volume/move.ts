@@ -66,7 +66,7 @@ export async function untilDrainMoved(
     ...failures.slice(0, LINES_MAX).map((move) => `  ${moveFailureText(move)}`),
     `Remove the cause, and run "tsswarm node drain --move-volumes ${[...names.values()].join(" ")}" again.`,
   ];
-  throw new SwarmError("FailedPrecondition", lines.join("\n"));
+  throw preconditionError(lines.join("\n"));
 }
 
 /** Returns the moves that were ever selected, once none is in progress. */

@@ -1,6 +1,6 @@
 // The commands that cannot go to just any manager of a context.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { StoredContext } from "../../contexts/parse.ts";
 import type { Selection, Target } from "../../contexts/selection.ts";
 
@@ -24,8 +24,7 @@ export function contextFor(
 ): Candidates {
   const context = { ...stored, needsManager: stored.endpoints.length > 1 };
   if (command === "doctor")
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       'doctor checks only the host that it runs on: run it on the node, or check this host with "tsswarm --context default doctor"',
     );
   if (target.node !== undefined) return context;
@@ -36,13 +35,9 @@ export function contextFor(
   const flags = command === "system shutdown" ? "--node or --host" : "--host ssh://root@NODE";
   const advice = `name the node with ${flags}, or use --context default for this host`;
   if (context.endpoints.length > 1)
-    throw new SwarmError(
-      "FailedPrecondition",
-      `${command} acts on one node, but the context has several managers: ${advice}`,
-    );
+    throw preconditionError(`${command} acts on one node, but the context has several managers: ${advice}`);
   if (selection.kind === "context" && selection.isSaved)
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `${command} does not use the current context: repeat it with --context ${selection.name}, or --context default for this host`,
     );
   return context;

@@ -4,7 +4,7 @@
 import type { BuildEvent } from "../../../../agent/index.ts";
 import { abortable } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { Notifier } from "../../../../proto/base/notifier.ts";
 
 const BUFFER_BYTES_MAX = 512 * 1024;
@@ -42,8 +42,7 @@ export class Progress {
   }
 
   async *read(signal: AbortSignal): AsyncGenerator<TimedEvent> {
-    if (this.#hasReader)
-      throw new SwarmError("FailedPrecondition", "another call is already reading this build's progress");
+    if (this.#hasReader) throw preconditionError("another call is already reading this build's progress");
     this.#hasReader = true;
     try {
       while (this.#buffer.length > 0 || !this.#hasEnded) {

@@ -2,14 +2,14 @@
 
 import { isIP } from "node:net";
 import type { BuildOutput, BuildRequest, RunOptions } from "../../../../agent/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { HOST_GATEWAY } from "../../../docker/json/container/read-network.ts";
 
 export type ParsedBuildRequest = Omit<BuildRequest, "progress">;
 
 export function invalidBuildRequest(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
+  return invalid(message);
 }
 
 export function splitCommaList(text = ""): string[] {

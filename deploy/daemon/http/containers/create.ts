@@ -79,7 +79,7 @@ async function networkOf(
     if (requested.links.length > 0) throw linkConflict("container type network");
     if (config.ports.length === 0 && !requested.publishAll)
       return { networkMode: config.networkMode, places: [], ports: [] };
-    throw new SwarmError("InvalidArgument", "conflicting options: port publishing and the container type network mode");
+    throw invalid("conflicting options: port publishing and the container type network mode");
   }
   const networks = components.localNetworks;
   const { id, name } = await networks.resolve(config.networkMode, signal);

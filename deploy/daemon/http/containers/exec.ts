@@ -1,6 +1,6 @@
 // The exec routes: create, start, resize and inspect a command in a running container.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import {
   readConsoleSize,
   readEnv,
@@ -28,7 +28,7 @@ const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { co
     privileged: body.boolean("Privileged"),
     detachKeys: body.string("DetachKeys"),
   };
-  if (config.args.length === 0) throw new SwarmError("InvalidArgument", "No exec command specified");
+  if (config.args.length === 0) throw invalid("No exec command specified");
   DetachKeys.of(config.detachKeys);
   const container = components.engine.find(request.ref);
   // Once the exec has started, the error could be reported only as its output.

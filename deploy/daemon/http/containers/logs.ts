@@ -3,7 +3,7 @@
 import { hostname } from "node:os";
 import type { ContainerView } from "../../../../agent/index.ts";
 import type { LogLineRecord } from "../../../../native/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
 import { jsonAttributes } from "../../../../proto/model/task/log-attributes.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
@@ -17,8 +17,7 @@ const NEWLINE = Buffer.from("\n");
 export const logs: Route = (request, { components }) => {
   const { query, ref, signal } = request;
   const streams = { stdout: query.boolean("stdout"), stderr: query.boolean("stderr") };
-  if (!streams.stdout && !streams.stderr)
-    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  if (!streams.stdout && !streams.stderr) throw invalid("Bad parameters: you must choose at least one stream");
   const container = components.engine.find(ref);
   const view = container.view();
   // On 501, Compose continues without this container's logs.

@@ -1,7 +1,7 @@
 // The container lifecycle routes, from create to remove.
 
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../../agent/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { withLimits } from "../../../docker/json/container/read-limits.ts";
@@ -42,8 +42,7 @@ function stopOptions(query: Query): StopOptions {
 }
 
 function remove(container: EngineContainer, query: Query): Promise<void> {
-  if (query.boolean("link"))
-    throw new SwarmError("InvalidArgument", "removing a link is not supported: recreate the container without it");
+  if (query.boolean("link")) throw invalid("removing a link is not supported: recreate the container without it");
   return container.remove({ force: query.boolean("force"), volumes: query.boolean("v") });
 }
 

@@ -2,7 +2,7 @@
 
 import { type EngineContainer, type StatsSample, processTable, sampleStats } from "../../../../agent/index.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { ContainerStats } from "../../../docker/json/responses.ts";
 import { json, jsonStream } from "../server/response.ts";
 import type { Routes } from "../route.ts";
@@ -18,7 +18,7 @@ export const USAGE_ROUTES: Routes = {
     const container = components.engine.find(ref);
     const isOneShot = query.boolean("one-shot");
     if (query.boolean("stream", true)) {
-      if (isOneShot) throw new SwarmError("InvalidArgument", "cannot have stream=true and one-shot=true");
+      if (isOneShot) throw invalid("cannot have stream=true and one-shot=true");
       return jsonStream(untilRemoved(container, clock, signal));
     }
     const first = await sampleStats(container, clock);

@@ -2,7 +2,7 @@
 // send, the stream also has warnings, a final error, and service actions that Docker lacks.
 
 import type { EngineEvent } from "../../../../agent/index.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
@@ -18,8 +18,7 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
   const sinceMs = query.timeMs("since");
   const untilMs = query.string("until") === "" ? Infinity : query.timeMs("until");
   if (sinceMs > untilMs)
-    throw new SwarmError(
-      "InvalidArgument",
+    throw invalid(
       `\`since\` time (${query.string("since")}) cannot be after \`until\` time (${query.string("until")})`,
     );
   const isExtended = query.boolean("extended");

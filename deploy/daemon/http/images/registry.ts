@@ -1,7 +1,7 @@
 // The routes that contact registries, plus import, which shares its path with pull.
 
 import { streamUrl } from "../../../../agent/index.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { ImageProgress, PushImageRequest } from "../../../../proto/gen/local.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
@@ -64,8 +64,7 @@ function pull(request: ApiRequest, { local }: Backend): AsyncIterable<ImageProgr
 function importImage(request: ApiRequest, { clock, local }: Backend): AsyncIterable<ImageProgress> {
   const { query, signal } = request;
   const source = query.string("fromSrc");
-  if (source === "")
-    throw new SwarmError("InvalidArgument", "specify an image to pull (fromImage) or send one to import (fromSrc=-)");
+  if (source === "") throw invalid("specify an image to pull (fromImage) or send one to import (fromSrc=-)");
   const archive = source === "-" ? request.body : streamUrl(source, { clock, signal });
   const header = {
     reference: withTag(query.string("repo"), request),
@@ -81,7 +80,7 @@ async function search(request: ApiRequest, { local }: Backend): Promise<ApiRespo
   const term = request.query.string("term");
   const limit = request.query.integer("limit") ?? 0;
   if (limit < 0 || limit > SEARCH_LIMIT_MAX)
-    throw new SwarmError("InvalidArgument", `limit ${limit} is outside the range of [1, ${SEARCH_LIMIT_MAX}]`);
+    throw invalid(`limit ${limit} is outside the range of [1, ${SEARCH_LIMIT_MAX}]`);
   const login = requestCredentials(registryOf(searchedHost(term)), request);
   const { repositories } = await local.searchImages({ term, limit, login }, request);
   return json(

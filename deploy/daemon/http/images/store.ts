@@ -1,6 +1,6 @@
 // The routes for images stored on this node.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { ImageUploadHeader, type RemoveImageResponse } from "../../../../proto/gen/local.ts";
 import { selectImages } from "../../../../proto/model/image/filter.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
@@ -31,7 +31,7 @@ export const IMAGE_ROUTES: Routes = {
   },
   "POST /images/{ref}/tag": async (request, { local }) => {
     const target = withTag(request.query.string("repo"), request);
-    if (target === "") throw new SwarmError("InvalidArgument", "repo is missing: specify the new image name");
+    if (target === "") throw invalid("repo is missing: specify the new image name");
     await local.tagImage({ ref: request.ref, target }, request);
     return empty(201);
   },
@@ -56,8 +56,7 @@ async function* load(request: ApiRequest, { local }: Backend): AsyncGenerator<ob
 }
 
 async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<ApiResponse> {
-  if (request.query.strings("platform").length > 1)
-    throw new SwarmError("InvalidArgument", "multiple platform parameters not supported");
+  if (request.query.strings("platform").length > 1) throw invalid("multiple platform parameters not supported");
   if (platformOf(request) !== "") for (const ref of refs) await findImage(ref, request, backend);
   async function* archive(): AsyncGenerator<Uint8Array> {
     for await (const { chunk } of backend.local.saveImages({ refs }, request)) yield chunk;

@@ -5,7 +5,7 @@ import { statSync } from "node:fs";
 import { chmod, chown } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { promisify } from "node:util";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import type { Logger } from "../../../../proto/base/log.ts";
 import { Listener } from "../../../../proto/rpc/listener.ts";
 import { claimSocket } from "../../host/claim.ts";
@@ -28,8 +28,7 @@ export class ApiListeners {
 
   static async open(options: ApiListenersOptions): Promise<ApiListeners> {
     if (options.requiresActivation && options.activated.length === 0)
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         "-H fd:// requires socket activation, but systemd passed no socket: start tsswarmd.socket first",
       );
     const listeners = new ApiListeners(options);
@@ -62,10 +61,7 @@ export class ApiListeners {
     for (const { fd, path } of activated) {
       if (path === undefined) continue;
       if (!path.startsWith("/"))
-        throw new SwarmError(
-          "InvalidArgument",
-          `any user could connect to the abstract socket ${path} from systemd: use a file system path`,
-        );
+        throw invalid(`any user could connect to the abstract socket ${path} from systemd: use a file system path`);
       await this.#listen({ fd }, accept);
       served.push(path);
     }

@@ -2,7 +2,7 @@
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { type Server, createServer } from "node:tls";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid } from "../../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../../proto/base/small-file.ts";
 import type { ApiOptions } from "./options.ts";
 
@@ -42,5 +42,5 @@ export async function readPem(file: Omit<PemFile, "pem">): Promise<PemFile> {
 /** Throws InvalidArgument naming the flags. */
 export function checkKeyPair({ cert, key }: Readonly<Record<"cert" | "key", PemFile>>): void {
   if (!new X509Certificate(cert.pem).checkPrivateKey(createPrivateKey(key.pem)))
-    throw new SwarmError("InvalidArgument", `${key.flag} ${key.path} does not match ${cert.flag} ${cert.path}`);
+    throw invalid(`${key.flag} ${key.path} does not match ${cert.flag} ${cert.path}`);
 }

@@ -1,6 +1,6 @@
 // Parses a query string as Docker does. Unknown keys are ignored, because some clients repeat their whole body there.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import { requestFilters } from "../../../../proto/model/filters.ts";
 import { Fields } from "../../../docker/json/fields.ts";
@@ -59,6 +59,6 @@ export class Query {
     const text = this.string(key);
     if (text === "") return undefined;
     if (form.test(text)) return Number(text);
-    throw new SwarmError("InvalidArgument", `invalid ${key} "${text.slice(0, 80)}": it must be ${wanted}`);
+    throw invalid(`invalid ${key} "${text.slice(0, 80)}": it must be ${wanted}`);
   }
 }

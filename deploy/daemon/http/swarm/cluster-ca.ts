@@ -2,7 +2,7 @@
 // with the swarm's.
 
 import { X509Certificate } from "node:crypto";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { RootRotationRequest } from "../../../../proto/gen/ca-rotation.ts";
 import type { Cluster, Node, RootCa } from "../../../../proto/gen/objects.ts";
 import { type StoredRoot, targetRoot, trustedRoots } from "../../../../proto/model/ca-rotation.ts";
@@ -25,10 +25,7 @@ export function readRotation(spec: Fields, rootCa: RootCa): RootRotationRequest 
 /** Docker can create a swarm with a given root. ForceRotate means nothing there, because the root is new. */
 export function rejectInitialRoot(spec: Fields): void {
   if (spec.object("CAConfig").string("SigningCACert") === "") return;
-  throw new SwarmError(
-    "InvalidArgument",
-    "a new swarm cannot be given a root CA: rotate to it after creating the swarm",
-  );
+  throw invalid("a new swarm cannot be given a root CA: rotate to it after creating the swarm");
 }
 
 /** As in Docker, a rotation changes the issuer at once and TrustRoot at its end. */

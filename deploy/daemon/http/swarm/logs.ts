@@ -1,7 +1,7 @@
 // Service and task logs, collected from the nodes that have them. Each frame is one complete line, as the Docker CLI
 // expects.
 
-import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
 import { printLogTimestamp } from "../../../../proto/base/log-timestamp.ts";
 import { type LogsMessage, LogsRequest, type TaskLogAttributes } from "../../../../proto/gen/control.ts";
 import { normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
@@ -31,8 +31,7 @@ const WARNINGS_MAX = 10;
 
 function readLogsRequest({ query }: ApiRequest): LogsRequest {
   const [stdout, stderr] = [query.boolean("stdout"), query.boolean("stderr")];
-  if (!stdout && !stderr)
-    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  if (!stdout && !stderr) throw invalid("Bad parameters: you must choose at least one stream");
   const sinceMs = Math.max(0, Math.floor(query.timeMs("since")));
   return LogsRequest.create({ stdout, stderr, sinceMs, follow: query.boolean("follow"), tail: query.tail() });
 }

@@ -2,7 +2,7 @@
 // Swarm's.
 
 import { isDeepStrictEqual } from "node:util";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import { filterValues } from "../../../../proto/model/filters.ts";
 import type { Task } from "../../../../proto/gen/objects.ts";
@@ -46,7 +46,7 @@ export async function upToDate(
 ): Promise<(task: Task) => readonly Task[]> {
   const [ref, second] = filterValues(filters, "service");
   if (ref === undefined || second !== undefined)
-    throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it requires exactly one service filter");
+    throw invalid("invalid filter '_up-to-date': it requires exactly one service filter");
   const { spec, specVersion } = normalizeService(await control.getService({ ref }, request));
   // The Docker CLI numbers a job's bars from 0, and selects the tasks of the current run itself.
   if (isJob(spec)) return (task) => [{ ...task, slot: Math.max(0, task.slot - 1) }];

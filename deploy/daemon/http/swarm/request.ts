@@ -1,6 +1,6 @@
 // Request handling shared by the swarm routes.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { ApiRequest } from "../server/request.ts";
 import { withStatuses } from "../server/statuses.ts";
 import type { Route } from "../route.ts";
@@ -9,7 +9,7 @@ import type { Route } from "../route.ts";
 export function versionOf({ query }: ApiRequest): number {
   const version = query.integer("version");
   if (version !== undefined) return version;
-  throw new SwarmError("InvalidArgument", "version is missing: specify the Version.Index that the update is based on");
+  throw invalid("version is missing: specify the Version.Index that the update is based on");
 }
 
 /** Docker reports a failed precondition on swarm objects as 400, not 409. */

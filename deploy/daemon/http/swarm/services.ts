@@ -1,7 +1,7 @@
 // The routes for services.
 
 import { isDeepStrictEqual } from "node:util";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { ServiceWithCounts } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
@@ -115,7 +115,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
 async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { control } = backend;
   if (request.query.string("rollback") !== "previous")
-    throw new SwarmError("InvalidArgument", "unrecognized rollback option: it must be previous or none");
+    throw invalid("unrecognized rollback option: it must be previous or none");
   const version = versionOf(request);
   const { previousSpec } = normalizeService(await control.getService({ ref: request.ref }, request));
   const imageVolumes = previousSpec && (await imageVolumesOf(previousSpec, { request, backend, isChanged: false }));

@@ -1,7 +1,7 @@
 // GET /system/df. Measures only the requested types, because large volumes are slow to measure.
 
 import { type AgentComponents, volumeMessage } from "../../../../agent/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { JsonObject } from "../../../docker/json/value.ts";
 import { imageSummaryJson } from "../../../docker/json/image.ts";
 import { volumeJson } from "../../../docker/json/volume.ts";
@@ -15,8 +15,7 @@ export const diskUsage: CheckedRoute<"GET /system/df"> = async ({ query, signal,
   const { components } = backend;
   const requested = query.strings("type");
   const unknown = requested.find((kind) => !KINDS.includes(kind));
-  if (unknown !== undefined)
-    throw new SwarmError("InvalidArgument", `unknown object type: ${unknown}; valid types are ${KINDS.join(", ")}`);
+  if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}; valid types are ${KINDS.join(", ")}`);
   const wants = (kind: string): boolean => requested.length === 0 || requested.includes(kind);
   const views = components.engine.list().map((container) => container.view());
   return json({

@@ -3,7 +3,7 @@
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText, hasReason, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { Notifier } from "../../../../proto/base/notifier.ts";
 import { normalizeService } from "../../../../proto/model/objects.ts";
 import { scheduleOf } from "../../../../proto/model/service/mode.ts";
@@ -83,7 +83,7 @@ async function perform(caller: Caller, action: Action, print: Output["print"]): 
     print(errorText(error));
     fail();
   }
-  if (seen.hasFailed) throw new SwarmError("FailedPrecondition", "the output below has the details");
+  if (seen.hasFailed) throw preconditionError("the output below has the details");
   return resultOf(caller, action);
 }
 

@@ -5,7 +5,7 @@ import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 
 /** In a package, the page is next to the bundle. */
 export const ASSETS_DIR: string = fileURLToPath(
@@ -39,8 +39,7 @@ export interface Assets {
 
 export function loadAssets(dir: string): Assets {
   if (!existsSync(join(dir, PAGE)))
-    throw new SwarmError(
-      "FailedPrecondition",
+    throw preconditionError(
       `the dashboard's files are missing from ${dir}: install tsswarm again, or run "npm run build" in a clone`,
     );
   const names = readdirSync(dir).filter((name) => name !== PAGE && extname(name) in TYPES);

@@ -1,7 +1,7 @@
 // Converts the body of POST /containers/create to the engine's configuration. The route adds anything that needs the
 // host, such as network IDs and the image's ports.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../../../proto/gen/specs.ts";
 import { containerLogConfig } from "../../../../proto/model/task/log-warnings.ts";
@@ -45,7 +45,7 @@ export function readCreateRequest(body: Fields): CreateRequest {
 function readContainer(body: Fields): Pick<CreateRequest["config"], "container" | "options"> {
   const host = body.object("HostConfig");
   const image = body.string("Image");
-  if (image === "") throw new SwarmError("InvalidArgument", "Image is required");
+  if (image === "") throw invalid("Image is required");
   const { mounts, tmpfsOptions } = readMounts(body);
   const { seccomp, noNewPrivileges } = readSecurity(host);
   const container = {

@@ -1,7 +1,7 @@
 // Reads the settings that both create and update accept: resource limits and the restart policy. A value of 0 leaves
 // the setting unchanged.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { type MachineOptions, type RestartRule, RestartRule_Condition } from "../../../../proto/gen/containers.ts";
 import type { Resources } from "../../../../proto/gen/specs.ts";
 import type { Fields } from "../fields.ts";
@@ -30,7 +30,7 @@ export function withLimits<T extends UpdatableConfig>(before: T, host: Fields): 
     restart: policy.string("Name") === "" ? before.restart : readRestart(policy),
   };
   const conflict = memoryConflict(after) ?? otherConflict(after);
-  if (conflict !== undefined) throw new SwarmError("InvalidArgument", conflict);
+  if (conflict !== undefined) throw invalid(conflict);
   return after;
 }
 

@@ -1,6 +1,6 @@
 // Reads a container's networks, ports and DNS settings from Docker's JSON. Network names are not resolved.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parseAddress } from "../../../../proto/base/ip.ts";
 import { type NetworkPlace, PublishedPort } from "../../../../proto/gen/containers.ts";
 import { type ContainerSpec, PortConfig_Protocol, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
@@ -62,7 +62,7 @@ export function publishedAt(key: string, publishedPort: number): PublishedPort {
   const [, number, name = "tcp"] = /^(\d+)(?:\/(\w+))?$/.exec(key.toLowerCase()) ?? [];
   const [targetPort, protocol] = [Number(number), PROTOCOLS.get(name)];
   if (protocol === undefined || !(targetPort >= 1 && targetPort <= 65_535))
-    throw new SwarmError("InvalidArgument", `invalid port "${key}": it must be 1 to 65535 with /tcp, /udp or /sctp`);
+    throw invalid(`invalid port "${key}": it must be 1 to 65535 with /tcp, /udp or /sctp`);
   return PublishedPort.create({
     port: { protocol, targetPort, publishedPort, publishMode: PortConfig_PublishMode.HOST },
   });

@@ -1,7 +1,7 @@
 // The fields of HostConfig that tsswarm does not support. Those that a process or its isolation could depend on are
 // rejected. Tuning options are dropped with a warning, as Docker does when the kernel lacks a feature.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import type { Fields } from "../fields.ts";
 
 export const RUNTIME = "tsswarm";
@@ -33,7 +33,7 @@ export const IGNORED_LISTS: readonly string[] = [
 /** Returns the warnings. Throws InvalidArgument. */
 export function checkUnsupported(host: Fields): string[] {
   const refused = (what: string, reason: string): SwarmError =>
-    new SwarmError("InvalidArgument", `${host.name(what)} is not supported: ${reason}`);
+    invalid(`${host.name(what)} is not supported: ${reason}`);
   if (Object.keys(host.stringMap("StorageOpt")).length > 0)
     throw refused("StorageOpt", "a container's writable layer has no quota; use a tmpfs or a volume of that size");
   for (const [key, harmless, reason] of REJECTED)
