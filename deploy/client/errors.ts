@@ -26,9 +26,9 @@ export function cannotConnect(path: string, cause: unknown): SwarmError {
   return new SwarmError("Unavailable", message, { cause, reason: because("cannot-connect") });
 }
 
-/** Words a parser's message as Docker does for a flag, without a prefix such as `invalid duration "5": `. */
+/** Words a parser's message as Docker does for a flag, without a first clause such as `invalid duration "5": `. */
 export function invalidFlagText(message: string, { flag, value }: Readonly<Record<"flag" | "value", string>>): string {
-  const at = message.startsWith("invalid ") ? message.indexOf(`"${value}"`) : -1;
-  const end = at < 0 ? -1 : message.indexOf(": ", at + value.length + 2);
+  const at = message.indexOf(`"${value}"`);
+  const end = at <= 0 || message.lastIndexOf(":", at) >= 0 ? -1 : message.indexOf(": ", at + value.length + 2);
   return `invalid argument "${value}" for "${flag}" flag: ${end < 0 ? message : message.slice(end + 2)}`;
 }

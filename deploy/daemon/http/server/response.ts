@@ -3,10 +3,9 @@
 
 import type { Socket } from "node:net";
 import { AssertionError } from "../../../../proto/base/assert.ts";
-import { errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
 import type { ProgressMessage } from "../../../docker/json/responses.ts";
 import { END_FRAME_HEADER, END_STREAM } from "../../../docker/json/end-frame.ts";
-import { HttpError } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
 export type Headers = Readonly<Record<string, string>>;
@@ -68,7 +67,8 @@ export function stream(body: BodyChunks, headers: Headers): ApiResponse {
 }
 
 export function http2(request: ApiRequest, serve: Http2Response["serve"]): Http2Response {
-  if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request requires the header "Upgrade: h2c"');
+  if (request.header("Upgrade") !== "h2c")
+    throw new SwarmError("InvalidArgument", 'this request requires the header "Upgrade: h2c"');
   return { kind: "http2", serve };
 }
 
