@@ -21,7 +21,7 @@ function progressText(reason: string, why?: Reason): string {
   return deployment(Deployment.create({ reason, why })).reason;
 }
 
-test("exit codes, signals and the scheduler's reasons are shown", () => {
+test("exit codes, signals and the scheduler's reasons are shown by their released wording", () => {
   for (const end of [{ exitCode: 3 }, { exitCode: 137, signal: 9 }, { exitCode: 137, oomKilled: true }]) {
     const error = exitError(ContainerStatus.create(end), Resources.create({ memoryBytes: 2 ** 26 }));
     assert.equal(taskError(error, { state: TaskState.FAILED, message: "" }), error);

@@ -1,0 +1,100 @@
+// The source decides by codes and reasons, not by the text of messages. Older releases and Docker's clients do match
+// some of our messages, so those must not change.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { errorText } from "../proto/base/errors.ts";
+import { readSources } from "./support/source-tree.ts";
+
+const OLDER_REASONS = "proto/model/older-reasons.ts";
+
+/** The files that match the messages of another program or a library. */
+const FOREIGN: Readonly<Record<string, string>> = {
+  "agent/builder/context/git.ts": "git",
+  "agent/image/registry/connection-error.ts": "OpenSSL",
+  "agent/image/registry/error-messages.ts": "registries",
+  "agent/redis/check-write-only.ts": "Redis",
+  "agent/redis/connection.ts": "Redis",
+  "deploy/cli/build/progress/steps.ts": "BuildKit's protocol",
+  "deploy/client/errors.ts": "grpc-js",
+  "deploy/client/small-files.ts": "Node",
+  "deploy/daemon/http/server/body.ts": "JSON.parse",
+  "deploy/docker/compose/text/syntax.ts": "yaml",
+  "deploy/docker/credentials/config-file.ts": "JSON.parse",
+  "manager/ca/supplied-root.ts": "Node",
+  "manager/certificates/bundle.ts": "OpenSSL",
+  "manager/certificates/issuer.ts": "ACME servers",
+};
+
+/** The files that look for a value or a label in a message, only to redact it or to display it better. */
+const EDITING: readonly string[] = [
+  "deploy/cli/node/add/join.ts",
+  "deploy/dashboard/server/views/services/update.ts",
+  "deploy/dashboard/server/views/timeline/describe.ts",
+  "deploy/dashboard/web/actions/plan.tsx",
+  "native/files/userns-probe.ts",
+  "proto/model/monitoring/redact-reason.ts",
+  "proto/model/volume/backup-age.ts",
+];
+
+const MESSAGE = String.raw`(\b(message|error|reason|warning|problem|why)|errorText\(\w+\)|String\(error\))`;
+const MATCHES = new RegExp(
+  [
+    String.raw`${MESSAGE}\??\.(includes|startsWith|endsWith|indexOf|match|matchAll|search|replace|replaceAll)\(`,
+    String.raw`\.(test|exec)\([\w.?]*${MESSAGE}\)`,
+    String.raw`${MESSAGE} [!=]== (["'\x60][\w:]+ |(?!END_OF_INPUT)[A-Z_]{2,}\b)`,
+  ].join("|"),
+);
+
+/** Each text with the number of places that write it. */
+const RELEASED: Readonly<Record<string, number>> = {
+  "does not know this call": 1,
+  '"page not found"': 2,
+  "`the cluster has no leader": 3,
+  "`this manager has no leader": 1,
+  '"this manager is no longer the leader; try again"': 1,
+  '"this manager was removed from the cluster\'s managers"': 2,
+  "This node is not a swarm manager. Worker nodes": 1,
+  "This node is not a swarm manager. Use": 1,
+  "this node is not a swarm manager yet": 1,
+  "`No such image: ": 2,
+  '"(until its update is complete)"': 1,
+  '"context canceled"': 5,
+  "history reaches back to ": 2,
+  "only go back to ": 1,
+  "executable file not found": 2,
+};
+
+const sources = readSources(/\.(tsx?|c)$/).filter(({ path }) => !path.startsWith("test/") && path !== OLDER_REASONS);
+
+test("the rule recognizes a match on a message", () => {
+  for (const code of [
+    'error.message.includes("a")',
+    "/a/.test(errorText(error))",
+    "A.exec(status.error)",
+    "message === REMOVED",
+    'error.message !== "a b"',
+  ])
+    assert.match(code, MATCHES);
+  for (const code of ['status.error !== ""', "/a/.test(error.code)"]) assert.doesNotMatch(code, MATCHES);
+});
+
+test("only the listed files match the text of messages", () => {
+  const found = sources.filter(({ text }) => MATCHES.test(text)).map(({ path }) => path);
+  const listed = [...Object.keys(FOREIGN), ...EDITING];
+  const problems = [
+    ...found
+      .filter((path) => !listed.includes(path))
+      .map((path) => `${path}: decide by a reason (proto/base/reason.ts)`),
+    ...listed.filter((path) => !found.includes(path)).map((path) => `${path}: remove it from the list`),
+  ];
+  assert.deepEqual(problems, []);
+});
+
+test("the errors that older releases match keep their wording", () => {
+  const all = sources.map(({ text }) => text).join("");
+  assert.deepEqual(
+    Object.entries(RELEASED).filter(([text, count]) => all.split(text).length <= count),
+    [],
+  );
+});
