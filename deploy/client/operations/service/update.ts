@@ -6,10 +6,8 @@ import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { TRAFFIC_CANARIES } from "../../../../proto/model/routes/features.ts";
 import { withReplicas } from "../../../../proto/model/service/mode.ts";
 import { withoutStaleEdits } from "../../../docker/json/swarm/api-spec.ts";
-import { requireFeature } from "../../compatibility.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, changeService, currentService, followChange } from "./change.ts";
 import { type ImageKept, type Pinned, UNPINNED, lookUpImage } from "./images.ts";
@@ -77,8 +75,6 @@ async function prepare(
   onProgress: OnProgress<ImageKept>,
 ): Promise<{ readonly change: PlanServiceRequest; readonly lookups: Lookups }> {
   const { before, canary, first, trafficCanary } = attempt;
-  // An older daemon would drop the canary and update all tasks.
-  if (trafficCanary !== undefined) await requireFeature(client, TRAFFIC_CANARIES);
   const edited = editedSpec(before.spec, attempt);
   const { image: name } = edited.task.container;
   const image = name === before.spec.task.container.image ? attempt.image : name;
