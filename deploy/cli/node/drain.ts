@@ -23,7 +23,8 @@ export async function drain(context: Context, refs: readonly string[], options: 
     if (options.wait === true) throw invalid("--plan and --wait cannot be used together");
     const plan = await planDrain(context, { ...options, refs });
     if (plan.moves !== undefined && plan.moves.volumes.length > 0) print(context, movePlanText(plan.moves));
-    return printPlan(context, await withNodeNames(context, plan));
+    printPlan(context, await withNodeNames(context, plan));
+    return;
   }
   const screen = new Screen(context);
   const showMoves = moveScreen(context);

@@ -24,7 +24,10 @@ export function addFailover(command: Command, context: Context): void {
 
 async function failover(context: Context, request: FailoverRequest): Promise<void> {
   const show = printing<FailoverProgress>(context, (event) => {
-    if (event.kind === "waiting") return warn(context, `Waiting for ${event.waitingFor}...`);
+    if (event.kind === "waiting") {
+      warn(context, `Waiting for ${event.waitingFor}...`);
+      return;
+    }
     const [verb, loss] = event.kind === "planned" ? ["Would promote", "would be"] : ["Promoting", "are"];
     for (const { ageMs, name } of event.replicas) {
       const age = printDuration(Math.ceil(ageMs / 1_000) * 1_000);

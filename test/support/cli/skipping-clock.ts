@@ -25,8 +25,8 @@ export function skippingClock(onSkip?: (nowMs: number) => void): Clock {
     monotonicMs: () => nowMs,
     after,
     sleep: (ms, signal) => {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      return abortable(promise, signal).finally(after(ms, resolve));
+      const { promise, resolve } = Promise.withResolvers<undefined>();
+      return abortable(promise, signal).finally(after(ms, () => resolve(undefined)));
     },
   };
 }

@@ -76,7 +76,10 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
   const { detach = false, quiet = false } = options;
   const state = await backupVolume(context, { ...options, volume }, jobPrinter(context, { quiet }));
   const subject = backupSubject({ volume });
-  if (detach) return print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+  if (detach) {
+    print(context, `Started a backup of ${subject} to ${state.destinationName}.`);
+    return;
+  }
   const id = shortBackupId(state.snapshotId);
   const size = printDecimalBytes(state.sizeBytes);
   print(context, quiet ? id : `Backed up ${subject} (${size}) to ${state.destinationName} as ${id}.`);

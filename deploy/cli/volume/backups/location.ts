@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
-import { SFTP } from "../../../../proto/model/volume/features.ts";
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
 import { readContent } from "../../secrets/content.ts";

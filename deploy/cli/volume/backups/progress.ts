@@ -14,7 +14,10 @@ const LINE_INTERVAL_MS = 2_000;
 export function jobPrinter(context: Context, { quiet = false }: { quiet?: boolean } = {}): OnProgress<JobProgress> {
   let shown = { line: "", atMs: -Infinity };
   return printing<JobProgress>(context, (event) => {
-    if (event.kind === "detached") return warn(context, "The operation continues in the background.");
+    if (event.kind === "detached") {
+      warn(context, "The operation continues in the background.");
+      return;
+    }
     const line = lineOf(event);
     const isEarly = event.waiting === "" && context.now() < shown.atMs + LINE_INTERVAL_MS;
     if (quiet || line === "" || line === shown.line || isEarly) return;
