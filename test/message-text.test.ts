@@ -3,7 +3,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errorText } from "../proto/base/errors.ts";
 import { readSources } from "./support/source-tree.ts";
 
 const OLDER_REASONS = "proto/model/older-reasons.ts";

@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { SwarmError } from "../../../proto/base/errors.ts";
-import { errorResponse } from "../http/server/errors.ts";
+import { errorResponse } from "../http/server/response.ts";
 import { serializeResponse } from "../http/server/send.ts";
 
 /** Time to send the request and read the response. */

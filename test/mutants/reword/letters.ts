@@ -29,7 +29,7 @@ function restoredObject(value: object, seen: Map<object, unknown>): object {
   }
   const prototype = Reflect.getPrototypeOf(value);
   if (prototype !== Object.prototype && !(value instanceof Error)) return value;
-  const properties = Object.getOwnPropertyDescriptors(value as object);
+  const properties = Object.getOwnPropertyDescriptors(value);
   const changed = Object.values(properties).filter((each) => !Object.is(each.value, restored(each.value, seen)));
   for (const each of changed) each.value = restored(each.value, seen);
   return changed.length === 0 ? value : (Object.create(prototype, properties) as object);

@@ -1,15 +1,7 @@
-// Converts errors to HTTP responses. The status and the body are Docker's, and a header carries the reason.
+// Maps errors to HTTP status codes.
 
-import {
-  type ErrorCode,
-  type SwarmErrorOptions,
-  errorText,
-  hasReason,
-  isSwarmError,
-} from "../../../../proto/base/errors.ts";
+import { type ErrorCode, type SwarmErrorOptions, hasReason, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Reason } from "../../../../proto/base/reason.ts";
-import { REASON_HEADER, reasonHeader } from "../../../../proto/rpc/reason-header.ts";
-import { type BufferedResponse, json } from "./response.ts";
 
 /** For cases where Docker's status differs from the default for a SwarmError code. */
 export class HttpError extends Error {
@@ -45,14 +37,8 @@ export function isWrongNode(error: unknown): boolean {
   return hasReason(error, "worker-node", "not-in-cluster", "already-in-cluster", "node-locked");
 }
 
-function statusOf(error: unknown): number {
+export function statusOf(error: unknown): number {
   if (error instanceof HttpError) return error.status;
   if (!isSwarmError(error)) return 500;
   return isWrongNode(error) ? 503 : STATUS[error.code];
-}
-
-export function errorResponse(error: unknown, status: number = statusOf(error)): BufferedResponse {
-  const response = json({ message: errorText(error) }, status);
-  const reason = isSwarmError(error) || error instanceof HttpError ? error.reason : undefined;
-  return { ...response, headers: { ...response.headers, [REASON_HEADER]: reasonHeader(reason) } };
 }

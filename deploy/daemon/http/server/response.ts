@@ -3,9 +3,11 @@
 
 import type { Socket } from "node:net";
 import { AssertionError } from "../../../../proto/base/assert.ts";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { REASON_HEADER, reasonHeader } from "../../../../proto/rpc/reason-header.ts";
 import type { ProgressMessage } from "../../../docker/json/responses.ts";
 import { END_FRAME_HEADER, END_STREAM } from "../../../docker/json/end-frame.ts";
+import { HttpError, statusOf } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
 export type Headers = Readonly<Record<string, string>>;
@@ -58,6 +60,13 @@ export function json<T>(value: T, status = 200): JsonResponse<T, BufferedRespons
   return answer as JsonResponse<T, BufferedResponse>;
 }
 
+/** The status and the body are Docker's, and a header carries the reason. */
+export function errorResponse(error: unknown, status: number = statusOf(error)): BufferedResponse {
+  const response = json({ message: errorText(error) }, status);
+  const reason = isSwarmError(error) || error instanceof HttpError ? error.reason : undefined;
+  return { ...response, headers: { ...response.headers, [REASON_HEADER]: reasonHeader(reason) } };
+}
+
 export function empty(status = 204, headers: Headers = {}): ApiResponse {
   return { kind: "whole", status, headers, body: "" };
 }
@@ -67,8 +76,7 @@ export function stream(body: BodyChunks, headers: Headers): ApiResponse {
 }
 
 export function http2(request: ApiRequest, serve: Http2Response["serve"]): Http2Response {
-  if (request.header("Upgrade") !== "h2c")
-    throw new SwarmError("InvalidArgument", 'this request requires the header "Upgrade: h2c"');
+  if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request requires the header "Upgrade: h2c"');
   return { kind: "http2", serve };
 }
 

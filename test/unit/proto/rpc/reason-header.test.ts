@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { HttpTransport } from "../../../../deploy/client/transport/http.ts";
 import { unreachable } from "../../../../deploy/client/transport/remote/link.ts";
-import { errorResponse } from "../../../../deploy/daemon/http/server/errors.ts";
+import { errorResponse } from "../../../../deploy/daemon/http/server/response.ts";
 import { problemOf } from "../../../../deploy/dashboard/server/cluster/problem.ts";
 import { diskFullError, leaderLostError } from "../../../../manager/rpc/no-leader.ts";
 import { SwarmError, errorData, fromErrorData, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
