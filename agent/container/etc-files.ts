@@ -1,6 +1,7 @@
 // Generates a container's /etc/hosts, /etc/resolv.conf and /etc/hostname. It is pure: prepare.ts does the I/O.
 
 import { isIP } from "node:net";
+import { stripPrefixLength } from "../../proto/base/ip.ts";
 
 export interface EtcFilesRequest {
   readonly hostname: string;
@@ -50,7 +51,7 @@ function hostsFile({ hostname, domainName = "", addresses, hosts, hostHostsFile 
     "ff02::1\tip6-allnodes",
     "ff02::2\tip6-allrouters",
     ...requested,
-    ...addresses.map((address) => `${address.split("/", 1)[0] ?? ""}\t${names}`),
+    ...addresses.map((address) => `${stripPrefixLength(address)}\t${names}`),
     "",
   ].join("\n");
 }

@@ -1,6 +1,7 @@
 // Prunes volumes on a cluster node. A volume that a service refers to is kept, even if no container currently uses it.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { plural } from "../../proto/base/text.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
 import { isPrunable } from "./copy-rules.ts";
 import type { LocalVolumes, Volume } from "./local.ts";
@@ -37,7 +38,7 @@ export async function* pruneUnneeded(
     yield* volumes.prune((volume) => doomed.has(volume.name) && isWanted(volume), signal);
   }
   if (kept === 0) return;
-  const what = `${kept} named ${kept === 1 ? "volume was" : "volumes were"} not pruned`;
+  const what = `${kept} named ${plural(kept, "volume was", "volumes were")} not pruned`;
   const remedy = 'remove volumes by name with "tsswarm volume rm"';
   if (unknown === "no leader")
     throw new SwarmError(

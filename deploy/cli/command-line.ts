@@ -4,6 +4,7 @@
 
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { plural } from "../../proto/base/text.ts";
 import { ALTERNATIVES } from "./alternatives.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 import { invalidFlagText } from "../client/errors.ts";
@@ -193,7 +194,7 @@ function checkCount(command: Command, count: number): void {
   const least = registeredArguments.filter(({ required }) => required).length;
   const most = registeredArguments.some(({ variadic }) => variadic) ? Infinity : registeredArguments.length;
   if (count >= least && count <= most) return;
-  const words = (number: number): string => `${number} argument${number === 1 ? "" : "s"}`;
+  const words = (number: number): string => `${number} ${plural(number, "argument")}`;
   const needs =
     most === 0
       ? "accepts no arguments"

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node-name.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import { noLeaderError } from "../rpc/no-leader.ts";
 import type { Store } from "../store/store.ts";
@@ -81,10 +81,7 @@ function newOutage({ clock, log, store }: QuorumOptions): Outage {
 
 function noQuorum({ log, store }: QuorumOptions, outage: Outage, status: AlertNotification["status"]): Alert {
   const view = store.view();
-  const nameOf = (id: string): string => {
-    const node = view.nodes.get(id);
-    return node === undefined ? id : nodeName(node);
-  };
+  const nameOf = (id: string): string => nodeNameOf(view.nodes, id);
   return Alert.create({
     id: outage.id,
     meta: { createdAtMs: outage.sinceMs },

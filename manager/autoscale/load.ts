@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printBytes } from "../../proto/base/units.ts";
 import type { AutoscalePolicy } from "../../proto/gen/route-specs.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isServing } from "../../proto/model/task/state.ts";
@@ -53,8 +53,7 @@ export function routerGap(
   if (routerIds.length === 0) return "no router is up";
   const silent = routerIds.find((id) => traffic.isSilent(id, now));
   if (silent === undefined) return undefined;
-  const node = view.nodes.get(silent);
-  return `router ${node === undefined ? silent : nodeName(node)} is not reporting its traffic`;
+  return `router ${nodeNameOf(view.nodes, silent)} is not reporting its traffic`;
 }
 
 export function usesTaskUsage({ memoryBytes, nanoCpus }: AutoscalePolicy): boolean {

@@ -89,17 +89,16 @@ export function storeAdmitted(
 /** Returns the node whose ID the request may take. Throws PermissionDenied or FailedPrecondition with the reason. */
 export function rejoining(view: ReadTx, request: RejoinNodeRequest, nowMs: number): NormalizedNode {
   admit(view, request, nowMs);
-  const refused = (why: string): SwarmError => preconditionError(why);
-  if (view.clusters.get(request.clusterId) === undefined) throw refused("the token is for another cluster");
+  if (view.clusters.get(request.clusterId) === undefined) throw preconditionError("the token is for another cluster");
   const node = view.nodes.get(request.nodeId);
-  if (node === undefined) throw refused("the node was removed, or joined after the restored backup was made");
-  if (node.mayRejoin !== true) throw refused("only a node that has not connected since a restore can rejoin");
+  if (node === undefined) throw preconditionError("the node was removed, or joined after the restored backup was made");
+  if (node.mayRejoin !== true) throw preconditionError("only a node that has not connected since a restore can rejoin");
   // A backup from before keys were recorded has no hash.
   const { rejoinHash } = node.description;
   if (rejoinHash !== undefined && rejoinHash !== sha256Hex(request.secret))
-    throw refused("its rejoin secret is not the one that the backup knows");
+    throw preconditionError("its rejoin secret is not the one that the backup knows");
   if (node.role !== NodeRole.WORKER || node.spec.role !== NodeRole.WORKER)
-    throw refused("the node was promoted after the restore; demote it first");
+    throw preconditionError("the node was promoted after the restore; demote it first");
   return node;
 }
 

@@ -1,7 +1,7 @@
 // The event attributes of each kind of stored object. Events leave the cluster, so the only spec values in them are the
 // name, the image and the replica count. Omitting a kind here is a compile error.
 
-import { shortList } from "../../proto/base/short-list.ts";
+import { shortList } from "../../proto/base/text.ts";
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { VolumeRestore_Phase } from "../../proto/gen/backups.ts";
 import { RootRotation_Phase } from "../../proto/gen/ca-rotation.ts";

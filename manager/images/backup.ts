@@ -1,6 +1,6 @@
 // Collects, for a backup of the cluster's state, the images that services need and no registry is known to have.
 
-import { shortList } from "../../proto/base/short-list.ts";
+import { shortList } from "../../proto/base/text.ts";
 import type { MissingImage } from "../../proto/gen/backups.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 import type { BackupImage, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";

@@ -3,6 +3,7 @@
 // level that the state already needs is always allowed, since older managers are locked out
 // (replication/level-guard.ts).
 
+import { plural } from "../../proto/base/text.ts";
 import type { Feature } from "../../proto/model/feature-finder.ts";
 import { type ReleaseInfo, levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
@@ -28,7 +29,7 @@ export class FormatLevelGate implements LevelGate {
     const names = older.map(
       ({ member, program }) => `${this.#nameOf(member)} runs ${program.version || "an older version"}`,
     );
-    const them = older.length === 1 ? "it" : "them";
+    const them = plural(older.length, "it", "them");
     return `${what} needs every manager at tsswarm ${firstReleaseOfLevel(level)} or later; ${names.join(", ")}: upgrade ${them} first`;
   }
 

@@ -4,7 +4,7 @@
 import { abortable, childSignal, type ChildAbort } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node-name.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { LeaderServices } from "./services.ts";
 import { diskFullError, noLeaderError } from "../rpc/no-leader.ts";
@@ -87,10 +87,7 @@ export class LeaderLocator {
       );
     if (log.diskFull !== undefined) return diskFullError(log.diskFull);
     const { clusters, nodes } = store.view();
-    const nameOf = (nodeId: string): string => {
-      const node = nodes.get(nodeId);
-      return node === undefined ? nodeId : nodeName(node);
-    };
+    const nameOf = (nodeId: string): string => nodeNameOf(nodes, nodeId);
     return noLeaderError(log.members(), nameOf, clusters.all()[0]);
   }
 

@@ -1,6 +1,7 @@
 // The scheduler's node filters. They run in order, and the first that rejects a node supplies the task's error, in
 // Docker Swarm's words. Each can also explain a rejection in detail and suggest a remedy, using rejections.ts.
 
+import { plural } from "../../proto/base/text.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
 import type { NodeNeeds } from "../../proto/gen/volumes.ts";
@@ -315,5 +316,5 @@ function affinities(task: NormalizedTask, wanted: readonly Affinity[]): Filter {
 }
 
 function nodes(count: number): string {
-  return count === 1 ? "1 node" : `${count} nodes`;
+  return `${count} ${plural(count, "node")}`;
 }

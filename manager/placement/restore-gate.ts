@@ -1,10 +1,10 @@
 // Decides which new tasks must wait during a held restore, and why. A task waits while another may be running in its
 // place. If that is unknown, a task with data waits and one without starts.
 
-import { shortList } from "../../proto/base/short-list.ts";
+import { shortList } from "../../proto/base/text.ts";
 import type { RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName, nodeNameOf } from "../../proto/model/node-name.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import {
@@ -117,8 +117,7 @@ export class RestoreGate {
   }
 
   #waitsFor(kept: NormalizedTask, relation: string): string {
-    const node = this.#view.nodes.get(kept.nodeId);
-    const what = `task ${kept.id} on ${node === undefined ? kept.nodeId : nodeName(node)}`;
+    const what = `task ${kept.id} on ${nodeNameOf(this.#view.nodes, kept.nodeId)}`;
     if (wantsToRun(kept.desiredState))
       return `${what} differs from the restored backup and ${relation}: run ${APPLY_COMMAND} to replace it`;
     const remedy = isOnDownNode(this.#view, kept) ? ": start or remove that node, which is down" : "";

@@ -1,6 +1,7 @@
 // This node's view of the Raft group's members, for display and error messages. Pure.
 
 import type { Index, RaftId, Status } from "raft-ts";
+import { plural } from "../../proto/base/text.ts";
 import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import type { Member, Membership } from "./membership.ts";
 
@@ -60,7 +61,7 @@ export function noQuorumMessage(views: readonly MemberView[]): string {
   const voters = views.filter((view) => !view.isLearner);
   const up = voters.filter((view) => view.reachable);
   const down = voters.filter((view) => !view.reachable);
-  const begin = `the cluster has no leader: ${up.length} of ${voters.length} managers ${up.length === 1 ? "is" : "are"} reachable`;
+  const begin = `the cluster has no leader: ${up.length} of ${voters.length} managers ${plural(up.length, "is", "are")} reachable`;
   if (down.length === 0) return `${begin}; an election is in progress, try again`;
   return (
     `${begin} (${listAddresses(up)}; not ${listAddresses(down)}); start or reconnect the others, ` +

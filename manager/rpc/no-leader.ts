@@ -2,6 +2,7 @@
 
 import { SwarmError, hasReason } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
+import { plural } from "../../proto/base/text.ts";
 import type { Cluster } from "../../proto/gen/objects.ts";
 import type { MemberView } from "../membership/group-log.ts";
 
@@ -20,7 +21,7 @@ export function noLeaderError(
   const reachable = voters.filter((member) => member.reachable || member.isSelf);
   const silent = voters.filter((member) => !reachable.includes(member));
   const names = (list: readonly MemberView[]): string => joinNames(list.map(({ nodeId }) => nameOf(nodeId)));
-  const count = `${reachable.length} of ${voters.length} managers ${reachable.length === 1 ? "is" : "are"} reachable`;
+  const count = `${reachable.length} of ${voters.length} managers ${plural(reachable.length, "is", "are")} reachable`;
   if (reachable.length > voters.length / 2) {
     const who = silent.length === 0 ? names(reachable) : `${names(reachable)}; ${names(silent)} ${areNot(silent)}`;
     return leaderless(
@@ -53,7 +54,7 @@ function leaderless(message: string): SwarmError {
 }
 
 function areNot(members: readonly MemberView[]): string {
-  return members.length === 1 ? "is not" : "are not";
+  return plural(members.length, "is not", "are not");
 }
 
 /** "a", "a and b", "a, b and c" */

@@ -2,7 +2,7 @@
 // manager presents to them.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { unauthenticated } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { endpointHosts } from "../../proto/model/users/endpoints.ts";
 import { type NormalizedUser, USER_SERVER_NAME } from "../../proto/model/users/user.ts";
@@ -29,10 +29,6 @@ export function findUser(view: ReadTx, keyHash: string, nowMs: number): Normaliz
     return user;
   }
   throw unauthenticated("this credential was rotated or its user was removed; ask an admin for a new context");
-}
-
-function unauthenticated(message: string): SwarmError {
-  return new SwarmError("Unauthenticated", message);
 }
 
 export interface UserDirectoryOptions {

@@ -1,6 +1,6 @@
 // Explains why a task cannot reach its data, naming the volume, the node and the operator's options.
 
-import { shortList } from "../../proto/base/short-list.ts";
+import { shortList } from "../../proto/base/text.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { cannotEncrypt } from "../../proto/model/network/tunnel-use.ts";

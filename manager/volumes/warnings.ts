@@ -1,5 +1,6 @@
 // Warnings about volume homes, shown when a user changes a service or drains a node.
 
+import { plural } from "../../proto/base/text.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node-name.ts";
 import {
@@ -97,7 +98,7 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
     .map(({ name }) => name);
   if (service === undefined || names.length === 0) return undefined;
   const host = nodeName(node);
-  const volumes = `${names.length === 1 ? "volume" : "volumes"} ${names.join(", ")}`;
+  const volumes = `${plural(names.length, "volume")} ${names.join(", ")}`;
   if (!waitsForVolumes(view, service))
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))

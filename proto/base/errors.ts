@@ -82,6 +82,10 @@ export function preconditionError(message: string, reason?: Reason): SwarmError 
   return new SwarmError("FailedPrecondition", message, { reason });
 }
 
+export function unauthenticated(message: string): SwarmError {
+  return new SwarmError("Unauthenticated", message);
+}
+
 /** Returns undefined if `compute` throws InvalidArgument. */
 export function unlessInvalid<T>(compute: () => T): T | undefined {
   try {

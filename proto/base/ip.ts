@@ -115,3 +115,8 @@ export function ipText(bytes: Uint8Array): string {
   if (zeros === undefined) return text;
   return `${text.slice(0, zeros.index).replace(/:$/, "")}::${text.slice(zeros.index + zeros[0].length + 1)}`;
 }
+
+/** "10.0.0.2/24" becomes "10.0.0.2". */
+export function stripPrefixLength(address: string): string {
+  return address.split("/", 1)[0] ?? address;
+}

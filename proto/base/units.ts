@@ -2,6 +2,7 @@
 // durations use Go's syntax ("1m30s").
 
 import { SwarmError } from "./errors.ts";
+import { truncate } from "./text.ts";
 
 /** Docker's API and image configs give durations in nanoseconds. */
 export const NS_PER_MS = 1_000_000;
@@ -130,6 +131,5 @@ export function printCpus(nanoCpus: number): string {
 }
 
 function invalid(text: string, what: string, forms: string): SwarmError {
-  const shown = text.length > 60 ? `${text.slice(0, 60)}...` : text;
-  return new SwarmError("InvalidArgument", `invalid ${what} ${JSON.stringify(shown)}: expected ${forms}`);
+  return new SwarmError("InvalidArgument", `invalid ${what} ${JSON.stringify(truncate(text, 60))}: expected ${forms}`);
 }

@@ -4,6 +4,7 @@
 
 import { type SwarmError, invalid } from "../base/errors.ts";
 import { matchingTexts } from "../base/go-pattern.ts";
+import { truncate } from "../base/text.ts";
 import type { Filter } from "../gen/control.ts";
 
 type Predicate<T> = (object: T) => boolean;
@@ -116,8 +117,7 @@ export function takeBoolean(
 
 /** `filter` is a key, or `key=value`. */
 export function invalidFilter(filter: string, reason: string): SwarmError {
-  const shown = filter.length > SHOWN_LENGTH_MAX ? `${filter.slice(0, SHOWN_LENGTH_MAX)}...` : filter;
-  return invalid(`invalid filter '${shown}': ${reason}`);
+  return invalid(`invalid filter '${truncate(filter, SHOWN_LENGTH_MAX)}': ${reason}`);
 }
 
 function hasLabel(labels: Labels, wanted: string): boolean {

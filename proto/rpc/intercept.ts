@@ -1,5 +1,6 @@
 // Builds a service's handlers from one function that serves every method.
 
+import { capitalize } from "../base/text.ts";
 import type { CallContext } from "./caller.ts";
 import type { Handlers, Service } from "./methods.ts";
 
@@ -30,5 +31,5 @@ export function invoke<S extends Service>(handlers: Handlers<S>, { name, input, 
 
 /** "ListServices" for the method `listServices`. */
 export function rpcName(name: string): string {
-  return name.charAt(0).toUpperCase() + name.slice(1);
+  return capitalize(name);
 }

@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
 import { type Clock, systemClock } from "../base/clock.ts";
-import { SwarmError } from "../base/errors.ts";
+import { SwarmError, unauthenticated } from "../base/errors.ts";
 import { DEFAULTS } from "../model/defaults.ts";
 import type { Caller } from "./caller.ts";
 import { issuerDigest, keyHashOf } from "./roots.ts";
@@ -138,8 +138,4 @@ function identifyPeer(socket: TLSSocket): PeerIdentity {
 
 function foreignCertificateMessage(code: string): string {
   return `the node's certificate was not issued by this cluster (${code}); the node must leave its old cluster and join this one`;
-}
-
-function unauthenticated(reason: string): SwarmError {
-  return new SwarmError("Unauthenticated", reason);
 }

@@ -1,6 +1,7 @@
 // Parser errors. Each part of the parser says what is wrong, and the line numbers are added as the error propagates.
 
 import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { truncate } from "../../../proto/base/text.ts";
 import type { Lines } from "./types.ts";
 
 const SHOWN_MAX = 200;
@@ -28,7 +29,7 @@ export function atLines<T>(lines: Lines, read: () => T): T {
 }
 
 export function shortened(text: string): string {
-  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
+  return truncate(text, SHOWN_MAX);
 }
 
 export function quoted(text: string): string {

@@ -4,6 +4,7 @@ import type { IdMap } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { reasonFields } from "../../../proto/base/reason.ts";
+import { truncate } from "../../../proto/base/text.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { USERNS_HOST, USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
@@ -208,7 +209,7 @@ function withEmulatorHint(
 
 function failure({ words }: Run, why: string, exitCode?: number): SwarmError {
   const whole = words.join(" ");
-  const command = whole.length > COMMAND_SHOWN_MAX ? `${whole.slice(0, COMMAND_SHOWN_MAX)}...` : whole;
+  const command = truncate(whole, COMMAND_SHOWN_MAX);
   const details = exitCode === undefined ? {} : { command, exitCode: String(exitCode) };
   return new SwarmError(
     "FailedPrecondition",

@@ -2,6 +2,7 @@
 // connection error. Distinguishes transient failures from permanent ones.
 
 import type { IncomingHttpHeaders } from "node:http";
+import { truncate } from "../../../proto/base/text.ts";
 import { parseChallenges } from "./challenge.ts";
 
 export interface RegistryErrorOptions {
@@ -129,7 +130,7 @@ function plainMessage(headers: IncomingHttpHeaders, body: Buffer): string {
 
 function oneLine(text: string): string {
   const line = text.replace(/[\p{C}\s]+/gu, " ").trim();
-  return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}...` : line;
+  return truncate(line, MESSAGE_LENGTH_MAX);
 }
 
 /** Parses a number of seconds or a date. */

@@ -1,8 +1,9 @@
 // Maps each network address to a service, a task or a removed task, according to the network table. An update costs
 // time proportional to the entries that changed. Pure.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { addressesOn, stripPrefixLength, pairOf } from "../mesh/plan.ts";
+import { addressesOn, pairOf } from "../mesh/plan.ts";
 import { isReachable, textsOf } from "../overlay/plan.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
 import { ChangeTracker } from "../table/change-tracker.ts";

@@ -3,9 +3,10 @@
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import { DirectKernel } from "./kernel.ts";
 import { type DirectPlan, type Uplink, directsOf, isDirectEntry, planDirect } from "./plan.ts";
-import { stripPrefixLength, pairOf } from "../mesh/plan.ts";
+import { pairOf } from "../mesh/plan.ts";
 import {
   type NetworkComponent,
   type NetworkTable,

@@ -9,11 +9,10 @@ import {
   rtnetlinkRouting,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { ipBytes } from "../../../proto/base/ip.ts";
+import { ipBytes, stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { DirectPlan, Uplink } from "./plan.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
 import { interfaceTable, nextInterfaceName } from "../device/container-interface.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import { subnetOf } from "../mesh/static-config.ts";
 import { MESH } from "../mesh/constants.ts";
 import { macOf } from "../mesh/plan.ts";

@@ -1,5 +1,6 @@
 // Service discovery on cluster networks. Each container's DNS server answers from the current network table.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import {
   type NetworkComponent,
   type NetworkTable,
@@ -11,7 +12,6 @@ import {
 import { NO_CHANGES } from "../table/change-tracker.ts";
 import { NameIndex } from "./name-index.ts";
 import { SERVICE_KINDS } from "./network-names.ts";
-import { stripPrefixLength } from "./records.ts";
 import { Resolvers, type ResolversOptions } from "./resolvers.ts";
 
 export interface ClusterDnsOptions extends ResolversOptions {

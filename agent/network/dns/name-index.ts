@@ -2,8 +2,9 @@
 // instead of recomputing all names after every change. Pure.
 
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { stripPrefixLength, fixedNames, namesOf, slotName } from "./records.ts";
+import { fixedNames, namesOf, slotName } from "./records.ts";
 import { type NameKind, type NameRecord, type NetworkNames, findName } from "./network-names.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
 import { ChangeTracker } from "../table/change-tracker.ts";

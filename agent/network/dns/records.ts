@@ -2,6 +2,7 @@
 // lookups. Pure.
 
 import { containerIdOf } from "../../../proto/base/container-id.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry } from "../../../proto/gen/networks.ts";
 import { isHostName } from "../../../proto/model/task/host-name.ts";
 import { isReachable } from "../overlay/plan.ts";
@@ -78,8 +79,4 @@ function endpointsByService(table: NetworkTable): ReadonlyMap<string, readonly E
     else list.push(endpoint);
   }
   return found;
-}
-
-export function stripPrefixLength(address: string): string {
-  return address.split("/", 1)[0] ?? address;
 }

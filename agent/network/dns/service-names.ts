@@ -1,9 +1,9 @@
 // Builds a service's DNS names on each of its networks: its name and aliases, their `tasks.` forms, and how well each
 // is served. During an update, the tasks of a service can differ in their networks and aliases. Pure.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
-import { stripPrefixLength } from "../mesh/plan.ts";
 import type { NetworkNames, Served } from "./network-names.ts";
 
 export interface ServiceTasks {

@@ -2,7 +2,7 @@
 // addresses. Does not touch the kernel.
 
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
-import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
+import { overlaps, stripPrefixLength, toIpRange } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { isId } from "../../../proto/model/ids.ts";
@@ -10,7 +10,6 @@ import { isValidAlias } from "../../../proto/model/network/driver.ts";
 import type { DefaultBridge } from "../bridge/default-bridge.ts";
 import { isMacvlan } from "../device/macvlan.ts";
 import { macOf } from "../mesh/plan.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import type { StandaloneNetworkRequest } from "../request.ts";
 import { canonical, chooseAddress } from "./ipam.ts";
 import type { Catalog } from "./catalog.ts";

@@ -2,10 +2,10 @@
 // request shows up as a difference in the leader's network table and is sent again.
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import type { ClusterNetworks } from "../cluster-networks.ts";
 import type { Member } from "./members.ts";
 

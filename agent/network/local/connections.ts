@@ -1,8 +1,8 @@
 // Builds the view of a running container's networks and ports that the API displays. Pure.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { macOf } from "../mesh/plan.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import type { TaskNetworkState } from "../request.ts";
 import { endpointOf, defaultRoutesOf } from "./members.ts";
 import { BRIDGE, HOST, NONE, entryOf, idOf } from "./network.ts";

@@ -3,13 +3,13 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { errorText } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { AddressPool } from "../../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../../proto/model/network/reserved-ports.ts";
 import type { DefaultBridge } from "../bridge/default-bridge.ts";
 import { TABLES } from "../bridge/rules.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import { Resolvers, type ResolversOptions } from "../dns/resolvers.ts";
 import type { ClusterNetworks } from "../cluster-networks.ts";
 import type { NetworkAttachRequest, Reservation } from "../request.ts";

@@ -1,7 +1,7 @@
 // Tracks which containers are on each network, with their addresses and DNS names. Pure.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import type { NameRecord } from "../dns/network-names.ts";
 import { BRIDGE, isPredefined } from "./network.ts";
 import type { Endpoint } from "./types.ts";

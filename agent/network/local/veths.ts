@@ -5,10 +5,9 @@
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { hasErrno, invalid } from "../../../proto/base/errors.ts";
-import { ipBytes, toIpRange } from "../../../proto/base/ip.ts";
+import { ipBytes, stripPrefixLength, toIpRange } from "../../../proto/base/ip.ts";
 import { STANDALONE_VETH_PREFIX } from "../bridge/standalone.ts";
 import type { NamespaceClient, NamespaceRef } from "../mesh/namespace-client.ts";
-import { stripPrefixLength } from "../dns/records.ts";
 import type { Message } from "../rule-helpers.ts";
 import { settingsV6 } from "./bridges.ts";
 import { type Member, isBridged, defaultRoutesOf } from "./members.ts";

@@ -8,12 +8,13 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import { type VxlanSettings, findVxlanDevice, sameVxlan } from "../overlay/vxlan-device.ts";
 import { type MeshConstants, type SpaceConstants, hostSettings, ingressSettings } from "./static-config.ts";
 import { type MeshEntry, entryText } from "./entries.ts";
 import { EGRESS_TABLE, INGRESS_TABLE, type LocalTask, egressRules, ingressRules, localSets } from "./ingress-rules.ts";
 import { MESH } from "./constants.ts";
-import { type MeshPlan, stripPrefixLength } from "./plan.ts";
+import type { MeshPlan } from "./plan.ts";
 import {
   HOST_TABLE,
   type HostOptions,

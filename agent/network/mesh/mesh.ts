@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { NO_EGRESS_HOOK, type NetworkWorker, lacksEgressHook } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../../proto/model/network/reserved-ports.ts";
@@ -17,16 +18,7 @@ import { MeshChangeFilter } from "./change-filter.ts";
 import { DataPathFilter } from "./data-path-filter.ts";
 import { MeshKernel } from "./kernel.ts";
 import { MESH } from "./constants.ts";
-import {
-  type MeshPlan,
-  type MeshPort,
-  stripPrefixLength,
-  isMeshPort,
-  pairOf,
-  planMesh,
-  portKey,
-  withoutV6,
-} from "./plan.ts";
+import { type MeshPlan, type MeshPort, isMeshPort, pairOf, planMesh, portKey, withoutV6 } from "./plan.ts";
 import {
   type NetworkComponent,
   type NetworkTable,

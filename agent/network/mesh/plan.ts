@@ -2,7 +2,7 @@
 // ingress network, and the backends of each published port. Pure.
 
 import { cached } from "../../../proto/base/cached.ts";
-import { ipBytes, ipText, parseAddress, printAddress, toIpRange } from "../../../proto/base/ip.ts";
+import { ipBytes, ipText, parseAddress, printAddress, stripPrefixLength, toIpRange } from "../../../proto/base/ip.ts";
 import { type EndpointEntry, type NetworkEntry, type NodeEntry } from "../../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { type ProtocolName, protocolName } from "../../../proto/model/network/port.ts";
@@ -212,10 +212,6 @@ function addressOf(node: NodeEntry): AddressPair | undefined {
 /** Returns the addresses without prefix lengths. */
 export function addressesOn(entry: Pick<EndpointEntry, "addresses">, network: NetworkEntry): readonly string[] {
   return entry.addresses.filter((each) => each.networkId === network.id).map((each) => stripPrefixLength(each.address));
-}
-
-export function stripPrefixLength(address: string): string {
-  return address.replace(/\/.*$/, "");
 }
 
 function peerOf(node: NodeEntry): OrderedPeer | undefined {

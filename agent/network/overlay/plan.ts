@@ -1,9 +1,10 @@
 // Computes an overlay network's desired state on this node from the network table: its VXLAN device, and that device's
 // entries for remote containers. Pure.
 
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER, isDirect } from "../../../proto/model/network/driver.ts";
-import { type AddressPair, addressesOn, stripPrefixLength, macOf, pairOf } from "../mesh/plan.ts";
+import { type AddressPair, addressesOn, macOf, pairOf } from "../mesh/plan.ts";
 import type { NetworkTable, AttachedNetwork } from "../component.ts";
 import { underlayOf } from "../tunnel/access.ts";
 

@@ -5,11 +5,12 @@ import { existsSync } from "node:fs";
 import type { NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { CHECKED_PEERS_MAX } from "../../../proto/model/network/path-check.ts";
 import type { NetworkTable, Tunnel } from "../component.ts";
-import { pairOf, stripPrefixLength } from "../mesh/plan.ts";
+import { pairOf } from "../mesh/plan.ts";
 import { TOKEN_BYTES, bytesMin } from "./probe-packet.ts";
 import { ProbeSocket } from "./probe-socket.ts";
 

@@ -3,12 +3,11 @@
 import { type Listener, type NetworkWorker, dumpListeners, listenersOf } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { ipBytes, ipText } from "../../../proto/base/ip.ts";
+import { ipBytes, ipText, stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { ClosedPorts } from "../../../proto/gen/route-specs.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { DNS_ADDRESS } from "../dns/rules.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
-import { stripPrefixLength } from "../mesh/plan.ts";
 import { probeHost } from "../path/probe-path.ts";
 import type { TaskNetworkState } from "../request.ts";
 import { redirectMessages, replyRule } from "./redirect.ts";

@@ -2,6 +2,7 @@
 // is down may only have lost its daemon, so the task itself is probed.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { TrafficSample } from "../../../proto/gen/routes.ts";
 import { targetsOf, taskOf } from "../config/servers.ts";
 import { UnsafeEntry } from "../config/tokens.ts";
@@ -83,5 +84,5 @@ function addressesOf({ endpoints, ingressNetworkId }: RoutingTable, taskId: stri
   const { addresses, http } = endpoint;
   const own = addresses.find(({ address, networkId }) => networkId === ingressNetworkId && !address.includes(":"));
   const ports = new Set([DISCARD_PORT, ...(http?.targets ?? []).map(({ port }) => port)]);
-  return own === undefined ? [] : [...ports].map((port) => `${own.address.split("/")[0]}:${port}`);
+  return own === undefined ? [] : [...ports].map((port) => `${stripPrefixLength(own.address)}:${port}`);
 }

@@ -3,7 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { RepositoryDamage } from "../../../proto/gen/backup-specs.ts";
 import { CORRUPT_PACKS_MAX, damageMark, packPath } from "../../../proto/model/volume/damage.ts";
 import type { DataShare } from "../../../proto/model/volume/repository.ts";

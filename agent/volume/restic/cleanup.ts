@@ -1,6 +1,6 @@
 // Removes backups, unused data, wrong index entries and locks. restic can exit with 0 although it deleted nothing.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { hasCause, repositoryError } from "./failure.ts";
 import { listFiles } from "./pack-index.ts";

@@ -1,5 +1,6 @@
 // Formats the result of `network doctor` as a node table with numbered findings, or as JSON. Pure.
 
+import { capitalize } from "../../../proto/base/text.ts";
 import {
   DoctorFinding_Severity,
   type DoctorNode,
@@ -9,7 +10,6 @@ import {
 import type { Json } from "../../docker/json/value.ts";
 import { latency, problemsOf, requirementsText, verdictText } from "../../client/describe/network-doctor.ts";
 import { table } from "../../client/describe/table.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
 
 export function doctorText(found: NetworkDoctorResponse, options: { readonly verbose: boolean }): string {
   const { findings, nodes } = found;

@@ -1,11 +1,10 @@
 // `tsswarm node ls`.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { capitalize, shortList } from "../../../proto/base/text.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { isDegraded } from "../../../proto/model/network/path-check.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
 import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";

@@ -1,5 +1,6 @@
 // `tsswarm node inspect --pretty`.
 
+import { capitalize } from "../../../proto/base/text.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
@@ -7,7 +8,6 @@ import { printResource } from "../../../proto/model/service/generic-resource.ts"
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { ENGINE_PACKAGES, type VolumeEngine } from "../../../proto/model/volume/jobs.ts";
 import { availabilityName, managerStatusName, nodeStateName, roleName } from "../../docker/json/objects.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
 import { type Section, pretty } from "../../client/describe/pretty.ts";
 

@@ -1,9 +1,9 @@
 // `tsswarm secret set` and `config set`: stores the new content, then waits for the services that the managers update.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { count } from "../../../proto/base/count.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { count } from "../../../proto/base/text.ts";
 import type { SetFileRequest } from "../../../proto/gen/files.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { retry } from "../../client/follow.ts";

@@ -1,5 +1,6 @@
 // The table of `service ps` and `node ps`: the tasks of each slot, newest first, older ones marked as history.
 
+import { capitalize } from "../../../proto/base/text.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import { type Task, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
@@ -18,7 +19,6 @@ import { isPulling } from "../../../proto/model/task/status.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../proto/model/volume/wait.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
 import { volumeNotes } from "../../client/operations/service/progress/volume-notes.ts";
 import { portText } from "../../client/describe/service/summary.ts";
 import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";

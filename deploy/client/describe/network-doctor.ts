@@ -1,7 +1,7 @@
 // Summarizes the result of the network doctor.
 
+import { count } from "../../../proto/base/text.ts";
 import { type DoctorFinding, DoctorFinding_Severity, type NetworkDoctorResponse } from "../../../proto/gen/control.ts";
-import { count } from "../../../proto/base/count.ts";
 
 /** Long enough for a hundred nodes that cannot reach each other. */
 export const NETWORK_DOCTOR_MS = 180_000;

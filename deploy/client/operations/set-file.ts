@@ -1,7 +1,7 @@
 // Stores new content for a secret or config.
 
-import { count } from "../../../proto/base/count.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { count } from "../../../proto/base/text.ts";
 import type { SetFileRequest } from "../../../proto/gen/files.ts";
 import { normalizeFile } from "../../../proto/model/objects.ts";
 import { poll } from "../follow.ts";

@@ -4,7 +4,7 @@
 import type { AgentComponents, ContainerView } from "../../../agent/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { DaemonContext } from "../components.ts";
 import type { Membership } from "../membership/membership.ts";

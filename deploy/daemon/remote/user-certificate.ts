@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unauthenticated } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
 import type { UserCaller } from "./api.ts";
@@ -30,8 +30,4 @@ export function certifiedUser(socket: TLSSocket, caPem: string): CertifiedUser {
   const reason = String(socket.authorizationError);
   const message = `the certificate of user ${caller.name} is not valid (${reason}); check the managers' clocks`;
   return { caller, problem: unauthenticated(message) };
-}
-
-function unauthenticated(message: string): SwarmError {
-  return new SwarmError("Unauthenticated", message);
 }

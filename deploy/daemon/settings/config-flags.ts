@@ -3,6 +3,7 @@
 
 import type { Command, Option } from "commander";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { plural } from "../../../proto/base/text.ts";
 import { type ConfigFile, keysOfFlag } from "../../config-file.ts";
 import { asObject } from "../../docker/credentials/config-file.ts";
 
@@ -26,7 +27,7 @@ export function applyConfigFile(command: Command, { path, settings }: ConfigFile
   if (unknown.length > 0) {
     const known = [...new Set(options.values())].map((option) => keysOfFlag(option.name())[0]).sort();
     const names = unknown.map((key) => JSON.stringify(key)).join(", ");
-    throw invalid(`${path}: unknown ${unknown.length > 1 ? "keys" : "key"} ${names}; the keys are ${known.join(", ")}`);
+    throw invalid(`${path}: unknown ${plural(unknown.length, "key")} ${names}; the keys are ${known.join(", ")}`);
   }
   for (const [key, option] of options) {
     const value = settings[key] ?? "";

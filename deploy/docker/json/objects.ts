@@ -1,5 +1,6 @@
 // Services, tasks and nodes in the JSON shape of Docker's Engine API. Pure.
 
+import { capitalize } from "../../../proto/base/text.ts";
 import {
   ManagerStatus_Reachability,
   type Meta,
@@ -18,7 +19,6 @@ import { attachmentsJson, endpointJson } from "./network.ts";
 import { jobStatusJson } from "./mode.ts";
 import { type Json, compact, isoTime } from "./value.ts";
 import { genericJson, portJson, serviceSpecJson, taskSpecJson } from "./spec.ts";
-import { capitalize } from "../../../proto/base/capitalize.ts";
 
 const NODE_STATE: Readonly<Record<NodeStatus_State, string>> = {
   [NodeStatus_State.UNKNOWN]: "unknown",

@@ -3,7 +3,7 @@
 import { Readable } from "node:stream";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { LostNode } from "../../../proto/gen/recovery.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";

@@ -1,7 +1,7 @@
 // Decides which volumes a recovery restores, and from which backups.
 
 import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { RecoveredVolume, RecoveredVolume_State as State, RecoveryBackup } from "../../../proto/gen/recovery.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";

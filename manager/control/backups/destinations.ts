@@ -1,7 +1,7 @@
 // Adds, changes, lists and removes backup destinations. A repository is opened before its settings are stored.
 
 import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import {
   type BackupDestinationRequest,
   type BackupDestinationResponse,

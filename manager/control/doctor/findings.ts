@@ -1,5 +1,6 @@
 // Turns the measurements of `network doctor` into findings, each a message with a suggested fix. Pure.
 
+import { plural } from "../../../proto/base/text.ts";
 import { type DoctorFinding, DoctorFinding_Severity } from "../../../proto/gen/control.ts";
 import { finding, listed } from "./finding.ts";
 import {
@@ -240,7 +241,7 @@ function repairs(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
       return finding(
         "repairs",
         [node],
-        `node ${node.name} has made ${count} ${count === 1 ? "repair" : "repairs"} to its kernel network configuration since its daemon started; last: ${lastRepairs.join(", ")}. Another process on that host is changing the configuration.`,
+        `node ${node.name} has made ${count} ${plural(count, "repair")} to its kernel network configuration since its daemon started; last: ${lastRepairs.join(", ")}. Another process on that host is changing the configuration.`,
         NOTE,
       );
     });

@@ -1,7 +1,7 @@
 // Checks the changes that concern encryption: a new encrypted network, the cluster's settings and a key rotation.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList, truncateLines } from "../../../proto/base/text.ts";
 import type { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, tunnelPortOf } from "../../../proto/model/network/encryption.ts";
@@ -54,8 +54,7 @@ export function nextKeyGeneration(view: ReadTx): number {
 }
 
 function listed(problems: readonly string[]): string {
-  const more = problems.length > NAMED_MAX ? [`and ${problems.length - NAMED_MAX} more`] : [];
-  return [...problems.slice(0, NAMED_MAX), ...more].join("; ");
+  return truncateLines(problems, NAMED_MAX).join("; ");
 }
 
 function checkPortFree(view: ReadTx, port: number): void {

@@ -1,7 +1,7 @@
 // Warns about network settings that Docker accepts but that have no effect here. They are stored, so that they read
 // back.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { usedSubnets } from "../../../proto/model/network/ipam.ts";
 import { effectiveOptions, ipamOptionWarnings } from "../../../proto/model/network/options.ts";

@@ -1,6 +1,7 @@
 // Raft membership and reachability, as the cluster API needs them. The store holds a node's desired role, and this is
 // its current one.
 
+import { plural } from "../../../proto/base/text.ts";
 import { type Node, ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
@@ -43,5 +44,5 @@ export function demotionProblem(
   const silent = left.filter((member) => !member.isReachable);
   if (left.length - silent.length > left.length / 2) return undefined;
   const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);
-  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${names.length === 1 ? "that one" : "those"} first`;
+  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${plural(names.length, "that one", "those")} first`;
 }

@@ -1,6 +1,6 @@
 // Warns when nodes run different versions of tsswarm, and lists the managers that hold back features or are excluded.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { plural, shortList } from "../../../proto/base/text.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
@@ -28,7 +28,7 @@ export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLeve
     ];
   if (older.length > 0)
     return [
-      `${message}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
+      `${message}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${plural(older.length, "is", "are")} upgraded`,
     ];
   return [message];
 }

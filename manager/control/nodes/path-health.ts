@@ -1,7 +1,7 @@
 // Decides from the nodes' data path reports which of them are cut off. A lost probe implicates both ends of a path, so
 // a node is blamed only if it has no working path at all. Pure.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";

@@ -1,7 +1,7 @@
 // Checks that routes can get the certificates that they need, and warns about routes that nobody would serve as expected.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State } from "../../../proto/gen/routes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";

@@ -2,6 +2,7 @@
 // most of a transaction, so callers that write several must check `tx.fits` first.
 
 import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { plural } from "../../../proto/base/text.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
 import type { FileSpec } from "../../../proto/gen/specs.ts";
 import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
@@ -89,7 +90,7 @@ export function dropFile(tx: WriteTx, noun: FileKindName, { id, spec }: Normaliz
   const users = usersOf(tx, id);
   if (users.length > 0)
     throw invalid(
-      `${noun} '${spec.name}' is in use by the following service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`,
+      `${noun} '${spec.name}' is in use by the following ${plural(users.length, "service")}: ${users.join(", ")}`,
     );
   tx[`${noun}s`].remove(id);
 }

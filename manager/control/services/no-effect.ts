@@ -2,7 +2,7 @@
 // stored, so that they read back.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { type NetworkAttachmentConfig, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";

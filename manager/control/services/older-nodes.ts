@@ -1,7 +1,7 @@
 // Finds the nodes that are not upgraded yet, and rejects a spec that would harm them.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { Feature } from "../../../proto/model/feature-finder.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { FEW_PORTS_MAX } from "../../../proto/model/network/port.ts";

@@ -1,7 +1,7 @@
 // The steps that create, update, their plans and stack deploy share: they validate and complete a requested spec, check
 // it against the cluster, and find its warnings.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { CreateServiceRequest } from "../../../proto/gen/control.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";

@@ -61,21 +61,23 @@ export function promoted(status: UpdateStatus, how: string): UpdateStatus {
 function steered(service: NormalizedService, action: SteerUpdateRequest_Action): UpdateStatus {
   const { updateStatus: status } = service;
   const { name } = service.spec;
-  const no = (message: string): SwarmError => preconditionError(message);
   switch (action) {
     case SteerUpdateRequest_Action.PAUSE:
-      if (isPaused(status)) throw no(`the update of service ${name} is already paused`);
-      if (!isUpdateInProgress(status)) throw no(`service ${name} is not being updated: there is nothing to pause`);
+      if (isPaused(status)) throw preconditionError(`the update of service ${name} is already paused`);
+      if (!isUpdateInProgress(status))
+        throw preconditionError(`service ${name} is not being updated: there is nothing to pause`);
       return paused(status);
     case SteerUpdateRequest_Action.RESUME:
-      if (!isPaused(status)) throw no(`the update of service ${name} is not paused: there is nothing to resume`);
+      if (!isPaused(status))
+        throw preconditionError(`the update of service ${name} is not paused: there is nothing to resume`);
       if (status.canary > 0 && status.trafficCanary === undefined)
-        throw no(
+        throw preconditionError(
           `the update of service ${name} is held by its canary: continue with "service promote ${name}", or revert with "service rollback ${name}"`,
         );
       return resumed(status);
     case SteerUpdateRequest_Action.PROMOTE:
-      if (status === undefined || status.canary === 0) throw no(`service ${name} has no canary to promote`);
+      if (status === undefined || status.canary === 0)
+        throw preconditionError(`service ${name} has no canary to promote`);
       return promoted(status, "by hand");
     default:
       throw unknown(action);

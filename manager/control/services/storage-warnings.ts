@@ -1,7 +1,7 @@
 // Warns about valid mounts that can still lose data: two writers, storage that other nodes may lack, and anonymous
 // volumes. These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import { type Constraint, meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../../proto/model/image/volumes.ts";

@@ -11,7 +11,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { type RecordSink, NO_REDIS } from "../../../proto/model/redis/sink.ts";
 import { hourOf } from "../../../proto/model/redis/logs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName, nodeNameOf } from "../../../proto/model/node-name.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -239,8 +239,7 @@ class TaskLogs {
   }
 
   #incomplete(task: NormalizedTask, error: unknown): LogsMessage {
-    const node = this.#deps.store.view().nodes.get(task.nodeId);
-    const name = node === undefined ? task.nodeId : nodeName(node);
+    const name = nodeNameOf(this.#deps.store.view().nodes, task.nodeId);
     this.#silent.add(name);
     return warning(`logs of task ${taskName(task)} on node ${name} are incomplete: ${errorText(error)}`);
   }

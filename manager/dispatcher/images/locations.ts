@@ -1,6 +1,6 @@
 // Uses the nodes' reports to find which nodes have an image that may not be in any registry, or why it is unavailable.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { InventoryTag, TagOnNode } from "../../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";

@@ -6,7 +6,7 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { drainLimitMs } from "../../../proto/model/routes/drain.ts";

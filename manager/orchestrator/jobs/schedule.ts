@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { count } from "../../../proto/base/text.ts";
 import { JobStatus } from "../../../proto/gen/objects.ts";
 import { type CronSchedule, CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
 import { type Cron, parseCron } from "../../../proto/parse/cron.ts";
@@ -69,8 +70,7 @@ function scheduled(
   if (isForced) return begun(waiting, now);
   const { missed, startsFor } = due;
   const skipped = known.skipped + missed;
-  const gap =
-    missed === 0 ? "" : `${missed === 1 ? "1 run was" : `${missed} runs were`} missed while the cluster had no leader`;
+  const gap = missed === 0 ? "" : `${count(missed, "run was", "runs were")} missed while the cluster had no leader`;
   if (startsFor === undefined) return missed === 0 ? waiting : { ...waiting, skipped, message: gap };
   const obstacle = run.isBusy ? obstacleOf(service, run) : undefined;
   if (obstacle === undefined) return { ...begun(waiting, now), message: gap };

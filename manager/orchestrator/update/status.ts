@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { never } from "../../../proto/base/assert.ts";
+import { count, shortList } from "../../../proto/base/text.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -16,7 +17,6 @@ import {
 } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { type Note, compose, quoted, coded, asMessage } from "../../../proto/model/note.ts";
@@ -85,7 +85,7 @@ function withExcused(service: NormalizedService, { excused }: UpdateView): Norma
 export function withCanaryHeld(service: NormalizedService): NormalizedService {
   const { canary = 0 } = service.updateStatus ?? {};
   const { name } = service.spec;
-  const reason = `after its canary of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
+  const reason = `after its canary of ${count(canary, "task")}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
   return paused(service, coded(because("canary-held"), reason));
 }
 

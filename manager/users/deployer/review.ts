@@ -1,7 +1,7 @@
 // Collects everything that a deployer's request lacks, so that one denial names it all.
 
 import { shellWord } from "../../../proto/base/shell.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList, truncateLines } from "../../../proto/base/text.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { type Grant, isGranted } from "../../../proto/model/users/grants.ts";
 import { denied, ownsStack } from "../../../proto/model/users/permissions.ts";
@@ -96,8 +96,7 @@ export class Review {
   finish(action: string): void {
     const problems = [...this.#problems];
     if (problems.length === 0) return;
-    const lines = problems.slice(0, PROBLEMS_SHOWN_MAX);
-    if (problems.length > lines.length) lines.push(`and ${problems.length - lines.length} more`);
+    const lines = truncateLines(problems, PROBLEMS_SHOWN_MAX);
     const flags = [...this.#flags].slice(0, FLAGS_SHOWN_MAX).join(" ");
     const fix =
       flags === "" ? "" : `\nan admin can allow this with \`tsswarm user update ${flags} ${this.user.spec.name}\``;

@@ -1,7 +1,7 @@
 // Chooses the node that a volume is restored on, and the services whose home it becomes.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";

@@ -1,6 +1,6 @@
 // Decides which node backs up a volume, or why none can.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";

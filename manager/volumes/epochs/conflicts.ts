@@ -1,7 +1,7 @@
 // Finds the copies that were written without this state's knowledge, because the state was restored from an earlier
 // backup. Such a copy is in conflict with the home until it becomes the home, is removed, or an operator chooses one.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";

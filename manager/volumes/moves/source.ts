@@ -1,6 +1,6 @@
 // Checks that a group of volumes can leave its node.
 
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";

@@ -1,7 +1,7 @@
 // Checks and chooses the target of a move, with the scheduler's rules.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { shortList } from "../../../proto/base/short-list.ts";
+import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";

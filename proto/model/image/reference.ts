@@ -2,6 +2,7 @@
 // latest). `web:1` is parsed as docker.io/library/web:1 and printed in the familiar form `web:1`.
 
 import { SwarmError, unlessInvalid } from "../../base/errors.ts";
+import { truncate } from "../../base/text.ts";
 
 /** A validated reference with defaults applied. */
 export interface ImageReference {
@@ -129,9 +130,8 @@ function splitDomain(name: string): { readonly domain: string; readonly path: st
 }
 
 function invalid(text: string, why?: string): SwarmError {
-  const shown = text.length > 80 ? `${text.slice(0, 80)}...` : text;
   return new SwarmError(
     "InvalidArgument",
-    `invalid reference format${why === undefined ? "" : `: ${why}`} (image name ${JSON.stringify(shown)})`,
+    `invalid reference format${why === undefined ? "" : `: ${why}`} (image name ${JSON.stringify(truncate(text, 80))})`,
   );
 }

@@ -1,6 +1,6 @@
 // The cluster's network isolation setting: how it is stored, and which nodes do not enforce it.
 
-import { shortList } from "../../base/short-list.ts";
+import { shortList } from "../../base/text.ts";
 import type { Node } from "../../gen/objects.ts";
 import { NETWORK_ISOLATION } from "../features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../levels.ts";

@@ -2,6 +2,7 @@
 // configuration, maps and commands.
 
 import { invalid } from "../../base/errors.ts";
+import { truncate } from "../../base/text.ts";
 
 const HOST_MAX = 253;
 const PATH_MAX = 200;
@@ -66,7 +67,7 @@ export function parsePath(text: string): string {
 
 /** Quotes untrusted text for an error message. */
 export function quoted(text: string): string {
-  return JSON.stringify(text.length > HOST_MAX ? `${text.slice(0, HOST_MAX)}...` : text);
+  return JSON.stringify(truncate(text, HOST_MAX));
 }
 
 /** Only names without URL syntax reach the URL parser, which would drop a port or user name. */

@@ -2,6 +2,7 @@
 // decides when they apply.
 
 import { SwarmError } from "../../base/errors.ts";
+import { truncate } from "../../base/text.ts";
 
 export interface Affinity {
   /** The expression without whitespace, for display. */
@@ -47,5 +48,5 @@ function invalid(text: string, why: string): SwarmError {
 }
 
 function quoteTruncated(text: string): string {
-  return JSON.stringify(text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text);
+  return JSON.stringify(truncate(text, SHOWN_MAX));
 }

@@ -1,6 +1,7 @@
 // The rules of an autoscaling policy that the API, the passes and the CLI share. The number of replicas in an autoscaled
 // service's spec belongs to the autoscaler, so every other change to the spec keeps it.
 
+import { plural } from "../../base/text.ts";
 import { humanDuration } from "../../base/units.ts";
 import type { ScalingDecision } from "../../gen/objects.ts";
 import type { AutoscalePolicy } from "../../gen/route-specs.ts";
@@ -68,5 +69,5 @@ export function awaitedReplicas(spec: Spec, tasks: readonly NormalizedTask[]): n
 /** "from 2 to 5 replicas 3 minutes ago: 480 requests/s at a target of 100 per task" */
 export function scalingText({ atMs, from, reason, to }: ScalingDecision, nowMs: number): string {
   const age = humanDuration(Math.max(0, nowMs - atMs)).toLowerCase();
-  return `from ${from} to ${to} ${to === 1 ? "replica" : "replicas"} ${age} ago: ${reason}`;
+  return `from ${from} to ${to} ${plural(to, "replica")} ${age} ago: ${reason}`;
 }

@@ -4,6 +4,7 @@
 import { never } from "../../base/assert.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { type IpRange, isInRange, parseIpRange } from "../../base/ip.ts";
+import { truncate } from "../../base/text.ts";
 import { NodeRole } from "../../gen/specs.ts";
 import { normalizeArchitecture } from "../image/architecture.ts";
 import type { NormalizedNode } from "../objects.ts";
@@ -144,6 +145,5 @@ function labelOf(labels: Readonly<Record<string, string>>, name: string): string
 }
 
 function invalid(text: string, why: string): SwarmError {
-  const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
-  return new SwarmError("InvalidArgument", `invalid constraint ${JSON.stringify(shown)}: ${why}`);
+  return new SwarmError("InvalidArgument", `invalid constraint ${JSON.stringify(truncate(text, SHOWN_MAX))}: ${why}`);
 }

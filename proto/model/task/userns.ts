@@ -1,6 +1,7 @@
 // The values of `--userns`, and the settings that cannot work in a user namespace. Managers check them for services that
 // ask for one, and nodes for containers that get one by default.
 
+import { plural } from "../../base/text.ts";
 import { type ContainerSpec, NamespaceMode } from "../../gen/specs.ts";
 
 export const USERNS_PRIVATE = "private";
@@ -19,5 +20,5 @@ export function usernsConflicts({ ipcMode, pidMode, privileged }: ContainerSpec)
 }
 
 export function usernsConflictText(flags: readonly string[]): string {
-  return `${flags.join(" and ")} cannot be used in a user namespace: remove ${flags.length === 1 ? "it" : "them"}, or use --userns host`;
+  return `${flags.join(" and ")} cannot be used in a user namespace: remove ${plural(flags.length, "it", "them")}, or use --userns host`;
 }

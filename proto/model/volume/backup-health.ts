@@ -2,7 +2,7 @@
 // the CLI all use this rule.
 
 import type { UnixMs } from "../../base/clock.ts";
-import { shortList } from "../../base/short-list.ts";
+import { shortList } from "../../base/text.ts";
 import { printUtc } from "../../base/timestamp.ts";
 import { printDecimalBytes } from "../../base/units.ts";
 import type { ListedBackup } from "../../gen/backup-control.ts";

@@ -1,7 +1,7 @@
 // Reads the state of a volume move. Shared by the leader, the nodes and the front ends.
 
-import { shortList } from "../../base/short-list.ts";
 import { because } from "../../base/reason.ts";
+import { plural, shortList } from "../../base/text.ts";
 import { NodeSpec_Availability } from "../../gen/specs.ts";
 import { type VolumeMove, VolumeMove_Phase } from "../../gen/volume-moves.ts";
 import type { NormalizedNode, NormalizedTask } from "../objects.ts";
@@ -56,5 +56,5 @@ export function drainMovesVolumes({ spec }: Pick<NormalizedNode, "spec">): boole
 
 /** "volume data" or "volumes data, logs" */
 export function volumesText(names: readonly string[]): string {
-  return `${names.length === 1 ? "volume" : "volumes"} ${shortList(names, NAMES_MAX)}`;
+  return `${plural(names.length, "volume")} ${shortList(names, NAMES_MAX)}`;
 }

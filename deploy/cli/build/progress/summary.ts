@@ -1,10 +1,10 @@
 // Formats the end of a build: warnings, the last output of the failed step and a Dockerfile excerpt.
 
 import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
+import { count } from "../../../../proto/base/text.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import type { Step } from "./steps.ts";
-import { count } from "../../../../proto/base/count.ts";
 
 const LINES_AROUND = 2;
 

@@ -1,6 +1,6 @@
 // Decides whether a host can be added, before anything on it changes. Pure.
 
-import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import type { HostState } from "./host-state.ts";
 import type { PackageFile } from "./package-file.ts";
@@ -9,31 +9,31 @@ import type { PackageFile } from "./package-file.ts";
 const TOKEN_FILE_LEVEL = 3;
 const FORMATS = { deb: "the Debian package", archive: "the tar archive" } as const;
 
-const failure = (message: string): SwarmError => preconditionError(message);
-
 /** Throws unless the host is in no cluster or in this one. */
 export function checkMembership({ membership, stateError }: HostState, clusterId: string): void {
   const leave = 'run "tsswarm swarm leave --force" on it';
   if (stateError !== "")
-    throw failure(`the host has cluster state that cannot be used (${stateError}); to discard it, ${leave}`);
+    throw preconditionError(`the host has cluster state that cannot be used (${stateError}); to discard it, ${leave}`);
   if (membership !== undefined && membership.clusterId !== clusterId)
-    throw failure(`the host belongs to another cluster (${membership.clusterId}); to move it to this one, ${leave}`);
+    throw preconditionError(
+      `the host belongs to another cluster (${membership.clusterId}); to move it to this one, ${leave}`,
+    );
 }
 
 /** Returns the package if it must be installed, or undefined if the host's installation is kept. */
 export function packageToInstall(state: HostState, file: PackageFile | undefined): PackageFile | undefined {
   const { installed, membership, system } = state;
-  if (system !== "Linux") throw failure(`the host runs ${system}, and nodes need Linux`);
+  if (system !== "Linux") throw preconditionError(`the host runs ${system}, and nodes need Linux`);
   if (file !== undefined) checkFits(state, file);
   const isKept = installed?.isFinished === true;
   const version = isKept ? installed.version : file?.version;
   if (version === undefined) {
     const what = installed === undefined ? "tsswarm is not installed" : "the installation of tsswarm is unfinished";
-    throw failure(`${what}; specify its .deb or .tar.gz file with --package`);
+    throw preconditionError(`${what}; specify its .deb or .tar.gz file with --package`);
   }
   if (membership === undefined && levelOfVersion(version) < TOKEN_FILE_LEVEL) {
     const needed = firstReleaseOfLevel(TOKEN_FILE_LEVEL);
-    throw failure(
+    throw preconditionError(
       `tsswarm ${version} is too old to be added over SSH; use ${needed} or later, or "tsswarm swarm join"`,
     );
   }
@@ -42,21 +42,26 @@ export function packageToInstall(state: HostState, file: PackageFile | undefined
 
 function checkFits({ architecture, hasDpkg, installed }: HostState, file: PackageFile): void {
   if (file.architecture !== architecture)
-    throw failure(
+    throw preconditionError(
       `${file.path} is for ${file.architecture}, and the host is ${architecture}; use the package for ${architecture}`,
     );
   if (installed !== undefined && installed.version !== "" && installed.version !== file.version) {
     const fix = installed.isFinished
       ? "omit --package to keep it"
       : "specify that version's package to finish installing it";
-    throw failure(
+    throw preconditionError(
       `tsswarm ${installed.version} is installed, and the package is ${file.version}; upgrade the host first, or ${fix}`,
     );
   }
   if (installed?.isFinished === true) return;
   if (installed?.format === "other")
-    throw failure('the "tsswarm" command on the host does not run and is not from a package; repair or remove it');
+    throw preconditionError(
+      'the "tsswarm" command on the host does not run and is not from a package; repair or remove it',
+    );
   if (installed !== undefined && installed.format !== file.format)
-    throw failure(`an installation from ${FORMATS[installed.format]} is unfinished; specify that file with --package`);
-  if (file.format === "deb" && !hasDpkg) throw failure("the host has no dpkg; specify the .tar.gz file with --package");
+    throw preconditionError(
+      `an installation from ${FORMATS[installed.format]} is unfinished; specify that file with --package`,
+    );
+  if (file.format === "deb" && !hasDpkg)
+    throw preconditionError("the host has no dpkg; specify the .tar.gz file with --package");
 }

@@ -1,7 +1,7 @@
 // `volume backup`: runs a backup and waits for it, or stores a schedule.
 
-import { capitalize } from "../../../../proto/base/capitalize.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
+import { capitalize } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";

@@ -1,7 +1,7 @@
 // `volume backups`: lists the backups in the repositories, or the schedules and how they are going.
 
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
-import { shortList } from "../../../../proto/base/short-list.ts";
+import { shortList } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";

@@ -1,8 +1,8 @@
 // `volume destination check`, `prune`, `rm-backup` and `unlock`.
 
 import type { Command } from "commander";
-import { count } from "../../../../proto/base/count.ts";
 import { SwarmError, errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
+import { count } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
 import type { RepositoryDamage } from "../../../../proto/gen/backup-specs.ts";

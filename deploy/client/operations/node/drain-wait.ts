@@ -1,6 +1,7 @@
 // Watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
 import { type SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { count, plural, truncateLines } from "../../../../proto/base/text.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { drainLimitMs } from "../../../../proto/model/routes/drain.ts";
@@ -130,10 +131,10 @@ function forcedText({ blocked, stopped }: DrainView): string {
 
 function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly string[]): SwarmError {
   const counts = [
-    ...(left === 0 ? [] : [left === 1 ? "1 task remains" : `${left} tasks remain`]),
+    ...(left === 0 ? [] : [count(left, "task remains", "tasks remain")]),
     ...(stopped.length === 0
       ? []
-      : [`${stopped.length} stopped ${stopped.length === 1 ? "task is" : "tasks are"} not running elsewhere`]),
+      : [`${stopped.length} stopped ${plural(stopped.length, "task is", "tasks are")} not running elsewhere`]),
   ];
   const since = isStuck ? "" : `, and nothing changed for ${STALLED_MS / 1_000} s`;
   const force = left === 0 ? "" : `, or stop the remaining tasks with "tsswarm node drain --force ${refs.join(" ")}"`;
@@ -146,6 +147,5 @@ function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly 
 }
 
 function indented(lines: readonly string[]): readonly string[] {
-  const more = lines.length - LINES_MAX;
-  return [...lines.slice(0, LINES_MAX), ...(more > 0 ? [`and ${more} more`] : [])].map((line) => `  ${line}`);
+  return truncateLines(lines, LINES_MAX).map((line) => `  ${line}`);
 }

@@ -1,9 +1,9 @@
 // Waits until every router that is up serves some services' routes and their certificates.
 
+import { shortList, truncateLines } from "../../../../proto/base/text.ts";
 import { type RouterStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { DNS_LIMITS_MS } from "../../../../proto/model/routes/acme-dns.ts";
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
-import { shortList } from "../../../../proto/base/short-list.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type Routing, type Site, closedTaskLines, errorOf, fetchRouting, isReady } from "../../queries/routes.ts";
 import { poll } from "../../follow.ts";
@@ -127,8 +127,9 @@ function certificateObstacle({ certificate: { awaitsDns, host, message, state } 
 
 function notServed(obstacles: readonly Obstacle[]): SwarmError {
   const texts = [...new Set(obstacles.map(({ text }) => text))];
-  const more = texts.length > SHOWN_MAX ? [`and ${texts.length - SHOWN_MAX} more`] : [];
-  const lines = [...texts.slice(0, SHOWN_MAX), ...more].map((text) => `\n  ${text}`).join("");
+  const lines = truncateLines(texts, SHOWN_MAX)
+    .map((text) => `\n  ${text}`)
+    .join("");
   return preconditionError(
     `the change is saved, but its routes are not served yet; \`tsswarm route ls\` shows their state:${lines}`,
   );

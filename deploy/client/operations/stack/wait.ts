@@ -1,11 +1,11 @@
 // Follows a deployment across leader changes. It only watches: interrupting it does not affect the deployment.
 
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { shortList } from "../../../../proto/base/text.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { deployedServices } from "./deployed.ts";
 import { follow } from "../../follow.ts";
 import { because } from "../../../../proto/base/reason.ts";
-import { shortList } from "../../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";

@@ -1,7 +1,7 @@
 // Waits until the nodes have applied a change to the tunnel, and names those that have not.
 
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
-import { shortList } from "../../../../proto/base/short-list.ts";
+import { shortList } from "../../../../proto/base/text.ts";
 import type { NodeTunnel } from "../../../../proto/gen/tunnel-control.ts";
 import { poll } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";

@@ -1,6 +1,7 @@
 // Moves a volume, and follows moves until they have finished. The leader limits every phase, so the wait needs no limit.
 
 import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { plural } from "../../../../proto/base/text.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import type { MoveVolumeResponse, VolumeMove } from "../../../../proto/gen/volume-moves.ts";
@@ -62,7 +63,7 @@ export async function untilDrainMoved(
   const failures = moves.filter(hasMoveFailed);
   if (failures.length === 0) return moves.length;
   const lines = [
-    `the drain is not complete: ${failures.length} of ${moves.length} volume ${moves.length === 1 ? "move" : "moves"} failed`,
+    `the drain is not complete: ${failures.length} of ${moves.length} volume ${plural(moves.length, "move")} failed`,
     ...failures.slice(0, LINES_MAX).map((move) => `  ${moveFailureText(move)}`),
     `Remove the cause, and run "tsswarm node drain --move-volumes ${[...names.values()].join(" ")}" again.`,
   ];

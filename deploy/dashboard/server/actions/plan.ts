@@ -1,5 +1,6 @@
 // Plans an action for the page, or describes it if its operation has no plan.
 
+import { plural } from "../../../../proto/base/text.ts";
 import { type Caller, type Planned, operationClient, operationOf } from "./operations.ts";
 import { sanitizeText } from "../../../../proto/base/sanitize.ts";
 import { parseCanary } from "../../../../proto/fields/text-forms.ts";
@@ -83,5 +84,5 @@ function describe(action: Action, planned: Planned | undefined): Pick<Plan, "cha
 function noteOf(action: Action): string {
   if (action.kind !== "image" || action.canary === "") return NOTES[action.kind] ?? "";
   const count = parseCanary(action.canary);
-  return `Only ${count === 1 ? "1 task is" : `${count} tasks are`} replaced now. The rest of this plan waits until you promote the canary.`;
+  return `Only ${count} ${plural(count, "task is", "tasks are")} replaced now. The rest of this plan waits until you promote the canary.`;
 }

@@ -4,7 +4,7 @@ import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
 import { matchRef } from "../../../../proto/model/ref.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName, nodeNameOf } from "../../../../proto/model/node-name.ts";
 
 export function findService({ services }: Snapshot, ref = ""): NormalizedService | undefined {
   const found = matchRef(ref, [...services.values()], { nameIs: ({ spec }) => spec.name === ref });
@@ -31,6 +31,5 @@ export function requireNode({ nodes }: Snapshot, ref = ""): NormalizedNode {
 
 /** Returns the ID of a node that no longer exists. */
 export function nameOfNode({ nodes }: Snapshot, id: string): string {
-  const node = nodes.get(id);
-  return node === undefined ? id : nodeName(node);
+  return nodeNameOf(nodes, id);
 }

@@ -1,5 +1,6 @@
 // Serves the views of the stack pages. A stack consists of the objects with its label, however they were deployed.
 
+import { plural } from "../../../../proto/base/text.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
@@ -80,7 +81,7 @@ function servicesStatus(services: readonly ServiceRow[]): Status {
   if (services.length === 0) return { tone: "neutral", label: "No services" };
   const tones = services.map(({ status }) => status.tone);
   const { length } = tones.filter((tone) => tone === "error" || tone === "warning");
-  const label = `${length} of ${services.length} ${length === 1 ? "needs" : "need"} attention`;
+  const label = `${length} of ${services.length} ${plural(length, "needs", "need")} attention`;
   if (length > 0) return { tone: tones.includes("error") ? "error" : "warning", label };
   return tones.includes("busy") ? { tone: "busy", label: "In progress" } : { tone: "ok", label: "Healthy" };
 }

@@ -1,12 +1,12 @@
 // How every page names and describes a task.
 
+import { capitalize } from "../../../../proto/base/text.ts";
 import { ContainerStatus_Health } from "../../../../proto/gen/objects.ts";
 import { shortImageName } from "../../../../proto/model/image/service-image.ts";
 import { nameOfNode } from "./find.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isTerminal, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
-import { capitalize } from "../../../../proto/base/capitalize.ts";
 import type { Status, TaskRow } from "../../api/common.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 

@@ -2,6 +2,7 @@
 
 import { assert } from "../../../../proto/base/assert.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
+import { truncateLines } from "../../../../proto/base/text.ts";
 import type { StatsRequest, Traffic, Usage } from "../../../../proto/gen/figures.ts";
 import { OTHER_SERVICES, totalUsage } from "../../../../proto/model/monitoring/stats.ts";
 import { trafficSummary } from "../../../../proto/model/monitoring/traffic.ts";
@@ -58,9 +59,7 @@ export const USAGE_VIEWS: ViewHandlers<UsageViews> = {
       const samples = entriesOf(stats, subject)
         .filter(({ atMs, usage }) => usage.tasks > 0 || (atMs >= createdAtMs && !summed.has(atMs)))
         .map(({ atMs, usage }) => sampleOf(usage, (atMs + Math.min(atMs + stepMs, untilMs)) / 2));
-      const { length } = stats.warnings;
-      const more = length > WARNINGS_MAX ? [`and ${length - WARNINGS_MAX} more`] : [];
-      return { ...range, samples, warnings: [...stats.warnings.slice(0, WARNINGS_MAX), ...more] };
+      return { ...range, samples, warnings: truncateLines(stats.warnings, WARNINGS_MAX) };
     },
   },
   currentUsage: {

@@ -1,5 +1,7 @@
 // Short forms of usage for meters, legends and axes.
 
+import { plural } from "../../../../proto/base/text.ts";
+
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
 export function numberText(value: number): string {
@@ -21,5 +23,5 @@ export function percentText(share: number): string {
 
 /** "1 node", "2 nodes" */
 export function countText(count: number, noun: string): string {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+  return `${count.toLocaleString("en")} ${plural(count, noun)}`;
 }

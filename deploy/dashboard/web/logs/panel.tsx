@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { plural } from "../../../../proto/base/text.ts";
 import type { Status } from "../../api/common.ts";
 import type { LogBuffer } from "../../api/log-buffer.ts";
 import type { LogEntry, LogStreams } from "../../api/logs.ts";
@@ -52,7 +53,7 @@ export function LogPanel({ hasSources, params }: LogPanelProps): VNode {
 
   if (state.kind === "failed" && entries.length === 0) return <ErrorNotice error={state.error} />;
   const total = countOf(entries);
-  const lines = `${total.toLocaleString()} ${total === 1 ? "line" : "lines"}`;
+  const lines = `${total.toLocaleString()} ${plural(total, "line")}`;
   return (
     <section class="card log-panel" aria-label="Logs">
       <header>

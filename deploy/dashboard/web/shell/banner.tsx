@@ -2,12 +2,12 @@
 
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { capitalize } from "../../../../proto/base/text.ts";
 import type { ClusterStatus } from "../../api/status.ts";
 import { useIsConnected, useView } from "../connection/calls.ts";
 import { usePastTime } from "../router.tsx";
 import { Notice } from "../ui/status.tsx";
 import { timeText } from "../ui/time.tsx";
-import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 /** Connecting, and reconnecting after a short interruption, take less time than this. */
 const QUIET_MS = 3_000;

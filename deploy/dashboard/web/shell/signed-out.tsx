@@ -3,10 +3,10 @@
 import "./signed-out.css";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
+import { capitalize } from "../../../../proto/base/text.ts";
 import { connection } from "../connection/connection.ts";
 import { useStore } from "../store.ts";
 import { Notice } from "../ui/status.tsx";
-import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 export function SignedOut({ reason }: { readonly reason: string }): VNode {
   const state = useStore(connection.state);

@@ -1,10 +1,10 @@
 // A swarm's labels, Raft settings and autolock switch in Docker's JSON. Pure.
 
+import { capitalize } from "../../../../proto/base/text.ts";
 import { type ClusterSpec, RaftSettings } from "../../../../proto/gen/specs.ts";
 import { RAFT_DEFAULTS, RAFT_FIELDS, storedSettings } from "../../../../proto/model/swarm-settings.ts";
 import type { Fields } from "../fields.ts";
 import type { JsonObject } from "../value.ts";
-import { capitalize } from "../../../../proto/base/capitalize.ts";
 
 type Settings = ReturnType<typeof storedSettings>;
 

@@ -1,5 +1,6 @@
 // Lists the problems in the stored state, worst first. The conditions are those of alerts and of the CLI's progress.
 
+import { plural } from "../../../../../proto/base/text.ts";
 import {
   type Finding,
   crashLoop,
@@ -145,7 +146,7 @@ function* updateProblems(service: NormalizedService): Generator<Problem> {
       reason: failed.reason,
     };
   else if (isPaused(status) && status.canary > 0) {
-    const tasks = `${status.canary} task${status.canary === 1 ? "" : "s"}`;
+    const tasks = `${status.canary} ${plural(status.canary, "task")}`;
     yield {
       ...about,
       label: "Canary waiting",

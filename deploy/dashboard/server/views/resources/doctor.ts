@@ -1,9 +1,9 @@
 // Arranges the result of the network doctor as a matrix of the paths between nodes. Pure.
 
+import { capitalize } from "../../../../../proto/base/text.ts";
 import type { DoctorNode, DoctorPath, NetworkDoctorResponse } from "../../../../../proto/gen/control.ts";
 import { vxlanOverhead } from "../../../../../proto/model/network/driver.ts";
 import { DOCTOR_PATHS_MAX } from "../../../../../proto/model/network/path-check.ts";
-import { capitalize } from "../../../../../proto/base/capitalize.ts";
 import { latency, problemsOf, requirementsText, verdictText } from "../../../../client/describe/network-doctor.ts";
 import type { DoctorReport, MatrixRow, PathKind } from "../../../api/resources.ts";
 import { byName } from "../../../api/order.ts";

@@ -2,6 +2,7 @@
 
 import { shellWord } from "../../../../../proto/base/shell.ts";
 import { signalName } from "../../../../../proto/base/signals.ts";
+import { count } from "../../../../../proto/base/text.ts";
 import { printDuration } from "../../../../../proto/base/units.ts";
 import { isReason } from "../../../../../proto/base/reason.ts";
 import type { HealthConfig } from "../../../../../proto/gen/specs.ts";
@@ -27,7 +28,7 @@ export function healthSettings(config: HealthConfig | undefined): HealthSettings
     ...duration("every", config.intervalMs),
     ...duration("timeout", config.timeoutMs),
     ...duration("start period", config.startPeriodMs),
-    ...(retries === 0 ? [] : [`unhealthy after ${retries} ${retries === 1 ? "failure" : "failures"}`]),
+    ...(retries === 0 ? [] : [`unhealthy after ${count(retries, "failure")}`]),
   ];
   return { command: kind === "CMD" ? commandText(args) : plainText(args.join(" ")), timing: timing.join(", ") };
 }

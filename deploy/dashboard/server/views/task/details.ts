@@ -1,12 +1,12 @@
 // Describes one task from the store, and reads its current resource usage.
 
+import { capitalize } from "../../../../../proto/base/text.ts";
 import { ContainerStatus_Health } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, taskStateName } from "../../../../../proto/model/task/state.ts";
 import { endText, portText } from "../../../../client/describe/service/summary.ts";
-import { capitalize } from "../../../../../proto/base/capitalize.ts";
 import type { Status } from "../../../api/common.ts";
 import type { TaskDetails, TaskViews } from "../../../api/task.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";

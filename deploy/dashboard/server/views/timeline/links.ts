@@ -1,6 +1,6 @@
 // Names an object of an event or a difference, with a link if it has a page. Pure.
 
-import { capitalize } from "../../../../../proto/base/capitalize.ts";
+import { capitalize } from "../../../../../proto/base/text.ts";
 import type { Phrase } from "../../../api/timeline.ts";
 
 export interface Named {

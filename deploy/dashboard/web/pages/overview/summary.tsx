@@ -1,6 +1,7 @@
 // The overview's first row: the quorum, the numbers of nodes, services and tasks, and the cluster's usage.
 
 import type { VNode } from "preact";
+import { plural } from "../../../../../proto/base/text.ts";
 import type { Status } from "../../../api/common.ts";
 import type { NodeRow, Quorum } from "../../../api/nodes.ts";
 import type { Overview } from "../../../api/overview.ts";
@@ -54,7 +55,7 @@ export function Summary({ health, nodes, overview: { services, tasks }, usage }:
         value={services.total}
         unit={services.jobs === 0 ? "" : `including ${countText(services.jobs, "job")}`}
         {...statusOf(services.troubled, [
-          services.troubled === 1 ? "needs attention" : "need attention",
+          plural(services.troubled, "needs attention", "need attention"),
           "No problems",
         ])}
       />

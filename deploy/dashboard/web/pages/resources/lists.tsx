@@ -3,9 +3,9 @@
 import "./resources.css";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { capitalize } from "../../../../../proto/base/text.ts";
 import { Link, pathOf } from "../../router.tsx";
 import { Notice } from "../../ui/status.tsx";
-import { capitalize } from "../../../../../proto/base/capitalize.ts";
 
 const SERVICES_SHOWN = 8;
 const WARNINGS_SHOWN = 5;

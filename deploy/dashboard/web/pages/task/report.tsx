@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { truncateLines } from "../../../../../proto/base/text.ts";
 import type { ViewState } from "../../../api/protocol.ts";
 import type { TaskStreams } from "../../../api/task.ts";
 import { openStream, useIsConnected } from "../../connection/calls.ts";
@@ -44,6 +45,5 @@ export function useReport<K extends "taskHealth" | "taskCapsule">(
 
 export function Warnings({ warnings }: { readonly warnings: readonly string[] }): VNode | null {
   if (warnings.length === 0) return null;
-  const more = warnings.length > WARNINGS_MAX ? [`and ${warnings.length - WARNINGS_MAX} more`] : [];
-  return <Notice tone="warning">{[...warnings.slice(0, WARNINGS_MAX), ...more].join("\n")}</Notice>;
+  return <Notice tone="warning">{truncateLines(warnings, WARNINGS_MAX).join("\n")}</Notice>;
 }
