@@ -301,7 +301,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/dashboard/web",
     files: /^deploy\/dashboard\/web\//,
-    may: /^(deploy\/dashboard\/api\/|proto\/(base\/(capitalize|errors|units)|model\/routes\/latency)\.ts$)/,
+    may: /^(deploy\/dashboard\/api\/|proto\/(base\/(errors|text|units)|model\/routes\/latency)\.ts$)/,
     packages: /^(preact|uplot|@xterm\/)/,
     forbidden: [MARKUP],
   },

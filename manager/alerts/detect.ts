@@ -30,8 +30,11 @@ import { deploymentOf } from "../control/stack/deployments.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { isHome } from "../volumes/copies.ts";
+import { conflictText, conflictsOf } from "../volumes/epochs/conflicts.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
-import { volumeConflict } from "./volume-conflict.ts";
+import { choices } from "../volumes/remedies/options.ts";
+import { adviceText } from "../volumes/remedies/remedies.ts";
 
 export interface Check {
   readonly event: AlertEvent;
@@ -144,4 +147,13 @@ export function affectedObjects({ kind, object }: StoreEvent): readonly Subject[
   if (kind === "restoreTest") return [volume(object.volume)];
   if (kind === "volume") return [volume(object.name)];
   return kind === "volumeMove" ? object.volumes.map(volume) : [];
+}
+
+/** The alert for copies of a volume that may have changes that its home lacks. */
+export function volumeConflict(view: ReadTx, name: string): Finding {
+  const home = view.volumes.byName(name).find(isHome);
+  const text = home && conflictText(view, home);
+  if (home === undefined || text === undefined) return "well";
+  const advice = adviceText(choices(view, [home, ...conflictsOf(view, name)]));
+  return { objectName: name, reason: `${text}: compare them, then ${advice}` };
 }

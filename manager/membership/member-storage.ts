@@ -2,6 +2,7 @@
 // function returns open storage with nothing running on it.
 
 import { join } from "node:path";
+import type { Disk } from "../../proto/base/disk.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
 import type { GroupManagerOptions, JoinGroupRequest } from "../types.ts";
 import type { BootstrapResult } from "./bootstrap.ts";
@@ -15,7 +16,6 @@ import { RaftStorage, type RaftStorageOptions } from "../replication/storage/raf
 import { forceNewCluster } from "../replication/replicated-log-offline.ts";
 import type { Store } from "../store/store.ts";
 import { revocationEntries } from "../users/recovery.ts";
-import { discardLog } from "./unused-log.ts";
 
 /** Returns undefined if the log is missing or empty. */
 export async function openExistingStorage(
@@ -101,4 +101,13 @@ async function discardUnused(options: GroupManagerOptions, signal: AbortSignal):
   await storage.close();
   const { disk, dir } = storageOptions(options);
   if (isUnused) await discardLog(disk, dir);
+}
+
+/** Deletes an empty log, which is left by a node that stopped while joining. `dir` is the manager's state directory. */
+async function discardLog(disk: Disk, dir: string): Promise<void> {
+  for (const directory of [`${dir}/wal`, `${dir}/snap`]) {
+    await disk.makeDir(directory);
+    for (const name of await disk.list(directory)) await disk.remove(`${directory}/${name}`);
+    await disk.syncDir(directory);
+  }
 }

@@ -6,14 +6,16 @@ import { type RouteTarget, RouterConfig } from "../../proto/gen/route-specs.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry } from "../../proto/gen/routes.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../proto/model/restore.ts";
+import { canaryShare, isCanaryTask } from "../../proto/model/routes/canary.ts";
 import type { NormalizedCertificate } from "../../proto/model/routes/certificates.ts";
 import { servesOpenPorts } from "../../proto/model/routes/closed-ports.ts";
 import { routerPorts } from "../../proto/model/routes/defaults.ts";
-import { clusterRoutesOf, isRedirect } from "../../proto/model/routes/routes.ts";
+import { DEFAULT_HOST, isInDomain } from "../../proto/model/routes/hosts.ts";
+import { clusterRoutesOf, isRedirect, taskRoutesOf } from "../../proto/model/routes/routes.ts";
 import { listenersOf } from "../../proto/model/routes/targets.ts";
-import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { isCompleted, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
+import { sameButPlacement } from "../../proto/model/task/version.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { canaryFields, runsCanaryVersion } from "./canary-fields.ts";
 import { isInMaintenance, liveRoutes, routeId } from "./stored-routes.ts";
 
 export const ROUTER_ID = "router";
@@ -88,4 +90,29 @@ export function changesHttpEndpoints(
   if (!equalValues(liveRoutes(before), liveRoutes(after))) return true;
   if (!equalValues(before?.previousSpec?.routes, after?.previousSpec?.routes)) return true;
   return [before, after].some((service) => service?.updateStatus?.trafficCanary !== undefined);
+}
+
+function canaryFields(service: NormalizedService): Pick<RouteEntry, "canaryShare" | "promotedShare" | "canaryDomain"> {
+  const [share, promotedShare] = [canaryShare(service), promotedShareOf(service)];
+  if (share === 0 && promotedShare === undefined) return { canaryShare: 0 };
+  const hosts = taskRoutesOf(service.spec).flatMap((route) => route.hosts.filter((host) => host !== DEFAULT_HOST));
+  return { canaryShare: share, promotedShare, canaryDomain: commonDomain(hosts) };
+}
+
+function runsCanaryVersion(service: NormalizedService, task: NormalizedTask): boolean {
+  if (promotedShareOf(service) === undefined) return isCanaryTask(service, task);
+  return sameButPlacement(task.spec, service.spec.task);
+}
+
+function promotedShareOf({ updateStatus: status }: NormalizedService): number | undefined {
+  return status?.canary !== 0 || isRollback(status) || isCompleted(status) ? undefined : status.trafficCanary?.share;
+}
+
+/** Undefined for a single name, and for names that share only a top-level domain. */
+function commonDomain(hosts: readonly string[]): string | undefined {
+  const [first = ""] = hosts;
+  if (!first.startsWith("*") && hosts.every((host) => host === first)) return undefined;
+  const labels = first.split(".").filter((label) => label !== "*");
+  const domains = labels.slice(0, -1).map((_, index) => labels.slice(index).join("."));
+  return domains.find((domain) => hosts.every((host) => isInDomain(host, { domain })));
 }

@@ -3,12 +3,12 @@
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { addDetachKeys } from "../container/attach.ts";
+import { runSession } from "../container/session.ts";
 import type { Context } from "../context.ts";
-import { collect } from "../options.ts";
-import { checkTerminal } from "../terminal.ts";
-import { execInContainer } from "./in-container.ts";
+import { collect, variablesOf } from "../options.ts";
+import { checkTerminal, consoleSize } from "../terminal.ts";
 import { execInTask } from "./in-task.ts";
-import type { ExecFlags } from "./request.ts";
+import type { ExecFlags, ExecRequest } from "./request.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
 
 export function addExec(command: Command, context: Context): void {
@@ -56,4 +56,38 @@ async function resolveTarget(
       error,
     );
   }
+}
+
+/** Runs a command in a container on this node. */
+async function execInContainer(context: Context, { argv, flags, id }: ExecRequest): Promise<void> {
+  const { detach = false, detachKeys, tty = false } = flags;
+  const stdin = flags.interactive === true && !detach;
+  const start = { Detach: detach, Tty: tty, ConsoleSize: consoleSize(context, flags) };
+  const body = {
+    ...start,
+    Cmd: argv,
+    Env: variablesOf(flags, context.env),
+    User: flags.user,
+    WorkingDir: flags.workdir,
+    Privileged: flags.privileged,
+    DetachKeys: detachKeys,
+    AttachStdin: stdin,
+    AttachStdout: !detach,
+    AttachStderr: !detach,
+  };
+  const containers = await context.containers();
+  const execId = await containers.createExec(id, body);
+  if (detach) return containers.startDetachedExec(execId, start);
+  const connection = await containers.startExec(execId, start);
+  const outcome = await runSession(context, {
+    connection,
+    resize: (size) => containers.resizeExec(execId, size),
+    tty,
+    stdin,
+    detachKeys,
+  });
+  if (outcome === "detached") return;
+  const exitCode = await containers.execExitCode(execId);
+  if (exitCode === null) throw new SwarmError("Unavailable", "the connection was lost before the command ended");
+  context.exit(exitCode);
 }

@@ -2,14 +2,15 @@
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { TIMESTAMP_EXAMPLES, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { TIMESTAMP_EXAMPLES, printEarliestTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
-import type { ObjectDiff } from "../../../proto/gen/past.ts";
+import type { ObjectDiff, ObjectEdit } from "../../../proto/gen/past.ts";
+import { tasksText } from "../../client/describe/service/summary.ts";
 import { showChangedFiles } from "../container/logs-diff.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
 import type { Period } from "../period.ts";
 import { UsageError } from "../usage.ts";
-import { diffJson, diffText } from "./diff-view.ts";
 import { gapText } from "./coverage.ts";
 import { parsePastTime, printHistoryNotice } from "./source.ts";
 
@@ -56,4 +57,42 @@ function formatOf(format: string | undefined): (object: ObjectDiff) => string {
   if (format === undefined || format === "table") return diffText;
   const render = format === "json" ? JSON.stringify : compileTemplate(format);
   return (object) => render(diffJson(object));
+}
+
+function diffText({ change, earlierEdits, edits, fields, name, tasks, type }: ObjectDiff): string {
+  const details = [
+    ...fields,
+    ...(earlierEdits === 0 ? [] : [`(${earlierEdits} earlier: see "tsswarm events")`]),
+    ...edits.map(editText),
+    ...(tasks === undefined ? [] : [tasksText(tasks)]),
+  ];
+  return [`${type} ${name}: ${change}`, ...details].map(sanitizeLine).join("\n  ");
+}
+
+function editText({ action, atMs, by, paths }: ObjectEdit): string {
+  return `${printTimestamp(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
+}
+
+function diffJson(object: ObjectDiff): Record<string, unknown> {
+  const { tasks = { runningBefore: 0, runningAfter: 0, created: 0, failed: 0 } } = object;
+  return {
+    Type: object.type,
+    ID: object.id,
+    Name: object.name,
+    Change: object.change,
+    Fields: object.fields,
+    Edits: object.edits.map(({ action, atMs, by, paths }) => ({
+      Time: new Date(atMs).toISOString(),
+      Action: action,
+      By: by,
+      Paths: paths,
+    })),
+    EarlierEdits: object.earlierEdits,
+    Tasks: {
+      RunningBefore: tasks.runningBefore,
+      RunningAfter: tasks.runningAfter,
+      Created: tasks.created,
+      Failed: tasks.failed,
+    },
+  };
 }

@@ -1,17 +1,23 @@
 // `tsswarm secret` and `tsswarm config`, which have the same subcommands.
 
 import type { Command } from "commander";
+import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { humanDuration } from "../../../proto/base/units.ts";
+import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
+import { normalizeFile } from "../../../proto/model/objects.ts";
 import { FILE_BYTES_MAX, FILE_KINDS, type FileKindName } from "../../../proto/model/secrets/files.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { labelTexts } from "../../client/describe/labels.ts";
+import { pretty } from "../../client/describe/pretty.ts";
 import { NO_DRIVERS, fileJson } from "../../docker/json/files.ts";
+import { isoTime } from "../../docker/json/value.ts";
 import type { DefineCommand } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
-import { type ListOptions, printList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { readContent } from "./content.ts";
-import { columnsOf, fileRow, prettyFile } from "./format.ts";
 import { type SetOptions, setContent } from "./set.ts";
 
 interface CreateOptions {
@@ -104,4 +110,40 @@ function addReads(command: Command, context: Context, noun: FileKindName): void 
         pretty: options.pretty === true ? prettyFile : undefined,
       });
     });
+}
+
+function columnsOf(noun: FileKindName): Columns {
+  const driver: Columns = noun === "secret" ? [["DRIVER", "Driver"]] : [];
+  return [["ID", "ID"], ["NAME", "Name"], ...driver, ["CREATED", "CreatedAt"], ["UPDATED", "UpdatedAt"]];
+}
+
+function fileRow(noun: FileKindName, { file }: FileDetails, nowMs: number): Row {
+  const { id, meta, spec } = normalizeFile(file);
+  return {
+    CreatedAt: `${humanDuration(nowMs - meta.createdAtMs)} ago`,
+    ...(noun === "secret" ? { Driver: "" } : {}),
+    ID: id,
+    Labels: labelTexts(spec.labels).join(","),
+    Name: spec.name,
+    UpdatedAt: `${humanDuration(nowMs - meta.updatedAtMs)} ago`,
+  };
+}
+
+function prettyFile({ data, file, isEmpty, versions }: FileDetails): string {
+  const { current, id, meta, spec } = normalizeFile(file);
+  const versionText = ({ createdAtMs, number, services }: VersionUse): string =>
+    `${number}${number === current ? " (current)" : ""}, of ${isoTime(createdAtMs)}${services.length === 0 ? "" : `: ${services.join(", ")}`}`;
+  const info = pretty([
+    ["ID", id],
+    ["Name", spec.name],
+    ["Labels", labelTexts(spec.labels)],
+    ["Template driver", spec.templateDriver],
+    ["Created at", isoTime(meta.createdAtMs)],
+    ["Updated at", isoTime(meta.updatedAtMs)],
+    ["Content", isEmpty ? "none (restored from an unencrypted backup)" : ""],
+    ["Versions", versions.map(versionText)],
+  ]);
+  return data.length === 0
+    ? info
+    : `${info}Data:\n${sanitizeText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
 }

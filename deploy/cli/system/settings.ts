@@ -2,16 +2,18 @@
 // for unset values.
 
 import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.ts";
-import type { AcmeConfig } from "../../../proto/gen/route-specs.ts";
+import type { AcmeConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
+import { routerPorts } from "../../../proto/model/routes/defaults.ts";
+import { redirectsOf } from "../../../proto/model/routes/routes.ts";
+import { printRoute } from "../../../proto/model/routes/text.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import { swarmSettingsJson } from "../../docker/json/swarm/swarm-settings.ts";
 import type { Section } from "../../client/describe/pretty.ts";
-import { routerJson, routerSections } from "./router-settings.ts";
 
 type Setting =
   | "taskHistoryLimit"
@@ -106,5 +108,40 @@ function acmeJson(acme: AcmeConfig): Record<string, unknown> {
     Email: acme.email,
     EABKeyID: acme.eabKeyId,
     ...(acme.dns && { DNS: { Job: acme.dns.job, Domains: acme.dns.domains, Resolvers: acme.dns.resolvers } }),
+  };
+}
+
+function routerSections(config: RouterConfig | undefined): readonly Section[] {
+  if (config === undefined) return [];
+  const { httpPort, httpsPort } = routerPorts(config);
+  const lines: readonly Section[] = [
+    ["Constraints", config.constraints],
+    ["HTTP Port", String(httpPort)],
+    ["HTTPS Port", String(httpsPort)],
+    ["Trusted Proxies", config.trustedProxies],
+    ["PROXY Protocol", String(config.proxyProtocol)],
+    ["Access Log", String(config.accessLog)],
+    ["Drain Delay", printDuration(config.drainDelayMs)],
+    ["Dashboard", config.dashboard?.hosts ?? []],
+    ["Redirects", redirectsOf(config).map(printRoute)],
+  ];
+  return [["Routers", lines]];
+}
+
+function routerJson(config: RouterConfig | undefined): Record<string, unknown> {
+  if (config === undefined) return {};
+  const { httpPort, httpsPort } = routerPorts(config);
+  return {
+    Routers: {
+      Constraints: config.constraints,
+      HTTPPort: httpPort,
+      HTTPSPort: httpsPort,
+      TrustedProxies: config.trustedProxies,
+      ProxyProtocol: config.proxyProtocol,
+      AccessLog: config.accessLog,
+      DrainDelay: config.drainDelayMs * NS_PER_MS,
+      Dashboard: config.dashboard?.hosts ?? [],
+      ...(config.redirects && { Redirects: redirectsOf(config).map(printRoute) }),
+    },
   };
 }

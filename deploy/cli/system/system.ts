@@ -1,10 +1,10 @@
 // `tsswarm system`: disk usage, events, backup, restore and shutdown.
 
 import { type Command, Option } from "commander";
+import { pipeline } from "node:stream/promises";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type Context, print, warn } from "../context.ts";
 import { addDf } from "./df.ts";
-import { addDialStdio } from "./dial-stdio.ts";
 import { addEvents } from "./events.ts";
 import { addSystemPrune } from "./prune.ts";
 import { pipeBackup, writeBackup } from "./backup-file.ts";
@@ -51,4 +51,22 @@ export function addSystem(command: Command, context: Context): void {
   addRecover(command.command("recover"), context);
   addDialStdio(command.command("dial-stdio"), context);
   addShutdown(command.command("shutdown"), context);
+}
+
+/** `tsswarm system dial-stdio`: the remote end of `-H ssh://HOST`, for tsswarm and docker. */
+function addDialStdio(command: Command, context: Context): void {
+  command.description("Connect standard input and output to Docker's API, for -H ssh://").action(async () => {
+    const { input, output } = await context.dial();
+    // The end of the input only half-closes the connection, because a container may still have output.
+    context.stdin.pipe(input);
+    try {
+      await pipeline(output, context.stdout, { end: false, signal: context.signal });
+    } catch (error) {
+      context.signal.throwIfAborted();
+      throw error;
+    } finally {
+      context.stdin.destroy();
+      input.destroy();
+    }
+  });
 }

@@ -1,17 +1,36 @@
 // The cluster API's handlers for backups and volume restores.
 
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import type {
+  DismissBackupAlertsRequest,
+  DismissBackupAlertsResponse,
+  ListBackupsRequest,
+  StartBackupRequest,
+  StartBackupResponse,
+} from "../../../proto/gen/backup-control.ts";
+import { BackupSummary, type ListBackupSummariesResponse } from "../../../proto/gen/restore-tests.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
+import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
+import { backupSummaries } from "../../../proto/model/volume/backup-summary.ts";
+import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { forDeployer, isRunning, newState, started } from "../../volumes/backups/runs.ts";
+import { currentCopies, sourceOf } from "../../volumes/backups/source.ts";
+import { UNSCHEDULED_MAX } from "../../volumes/backups/states.ts";
+import { hostOf } from "../../volumes/copies.ts";
 import type { ClusterControl } from "../cluster-control.ts";
-import { yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import { findNode } from "../nodes/nodes.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
-import { dismissAlerts } from "./dismiss.ts";
+import { findDestination, findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
 import { listBackupStates, listBackups } from "./list.ts";
 import { maintainDestination } from "./maintenance/handler.ts";
 import { restoreVolumes } from "./restore-many.ts";
 import { cancelRestoreTest, scheduleRestoreTest, startRestoreTest } from "./restore-tests.ts";
 import { cancelRestore, restoreVolume } from "./restore.ts";
 import { setSchedule } from "./schedule.ts";
-import { startBackup } from "./start.ts";
-import { listBackupSummaries } from "./summaries.ts";
 import type { BackupDeps } from "./types.ts";
 import { watchBackup } from "./watch.ts";
 
@@ -45,4 +64,93 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
       yieldBetweenPages(listBackupSummaries(store.view(), request, clock.now()), { clock, signal }),
     watchBackup: ({ ref }, { signal }) => watchBackup(deps, ref, signal),
   };
+}
+
+/** Records a user's decision that a new series, or the end of a schedule, is intended. No backup is removed. */
+function dismissAlerts(
+  { backupAccess, store }: BackupDeps,
+  request: DismissBackupAlertsRequest,
+): Promise<DismissBackupAlertsResponse> {
+  const { destination, volume } = request;
+  return store.update((tx) => {
+    backupAccess?.requireVolume(tx, volume);
+    if (volume !== "") checkVolumeName(volume);
+    const states = tx.backupStates
+      .byVolume(volume)
+      .filter(({ destinationName }) => destination === "" || destinationName === destination)
+      .filter(({ earlier, endedAtMs }) => earlier !== undefined || endedAtMs !== 0);
+    if (states.length === 0)
+      throw new SwarmError(
+        "NotFound",
+        `${backupSubject(request)} has no alert about a new series or an ended schedule`,
+      );
+    for (const state of states)
+      tx.backupStates.update({
+        ...state,
+        earlier: undefined,
+        endedAtMs: 0,
+        endedSilently: undefined,
+        isNeglected: false,
+      });
+    return {};
+  });
+}
+
+/** Starts a backup now. The backup pass does the rest, so it continues under a new leader and without the caller. */
+function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<StartBackupResponse> {
+  const { nodeRef, volume } = request;
+  const isAdmin = deps.backupAccess === undefined;
+  return deps.store.update((tx) => {
+    const stack = deps.backupAccess?.requireVolume(tx, volume) ?? "";
+    if (volume !== "") checkVolumeName(volume);
+    else if (nodeRef !== "") throw invalid("--node applies only to the backup of a volume");
+    const destination = findDestination(tx, request.destination);
+    checkNoRehearsal(tx);
+    repositoriesOf(deps);
+    repositoryOf(destination);
+    const stored = tx.backupStates.byVolume(volume).find((state) => state.destinationName === destination.name);
+    if (stored !== undefined && isRunning(stored))
+      return { state: isAdmin ? stored : forDeployer(stored), started: false, warnings: [] };
+    if (
+      stored === undefined &&
+      tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
+    )
+      throw new SwarmError("ResourceExhausted", "too many volumes are being backed up by hand: try again later");
+    const idle = stored ?? newState({ id: newId(deps.random), destinationName: destination.name, volume });
+    const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
+    const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);
+    const source = volume === "" ? undefined : sourceOf(tx, state);
+    if (source?.kind === "impossible") throw preconditionError(source.reason);
+    if (stored === undefined) tx.backupStates.create(state);
+    else tx.backupStates.update(state);
+    const warnings =
+      source?.kind === "ready" && !currentCopies(tx, volume).includes(source.copy)
+        ? [`the copy on ${hostOf(tx, source.copy)} is not the current one, but its backup becomes the newest`]
+        : [];
+    return { state: isAdmin ? state : forDeployer(state), started: true, warnings };
+  });
+}
+
+/** Lists when each volume was last backed up and tested. It reads no repository. */
+function* listBackupSummaries(
+  view: ReadTx,
+  { destination, volume }: ListBackupsRequest,
+  now: UnixMs,
+): Generator<ListBackupSummariesResponse> {
+  if (destination !== "") findDestinations(view, destination);
+  if (volume !== undefined) checkVolumeName(volume);
+  const isListed = (each: { readonly destinationName: string }): boolean =>
+    ["", each.destinationName].includes(destination);
+  const records = {
+    copies: view.volumes.all(),
+    states: view.backupStates.all().filter(isListed),
+    tests: view.restoreTests.all().filter(isListed),
+  };
+  const all = backupSummaries(records, now).filter((summary) => volume === undefined || summary.volume === volume);
+  if (volume !== undefined && all.length === 0)
+    throw new SwarmError(
+      "NotFound",
+      `no node has a local volume ${volume}: "tsswarm volume ls --cluster" lists the volumes`,
+    );
+  for (const summaries of paginate<BackupSummary>(all, BackupSummary)) yield { summaries };
 }

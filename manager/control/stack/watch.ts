@@ -3,18 +3,26 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type DeploymentProgress, DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
 import {
-  type NormalizedStep,
+  DeploymentState,
   type NormalizedDeployment,
+  type NormalizedStep,
   hasEnded,
+  stepTitle,
   withoutPayload,
 } from "../../../proto/model/service/stack.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
+import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
+import { liveService } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { rollbackWarnings } from "../backups/schedule.ts";
 import { committedChanges } from "../streams/changes.ts";
 import { deploymentOf, stepsOf } from "./deployments.ts";
-import { undoneSchedules } from "./undone-schedules.ts";
+
+const WARNINGS_MAX = 100;
 
 export function findDeployment(view: ReadTx, request: StackRequest): NormalizedDeployment {
   const deployment = deploymentOf(view, request);
@@ -59,4 +67,21 @@ function* messages(
   const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined, backups: undefined }));
   for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined, warnings: [] };
   if (deployment !== undefined) yield { steps: [], deployment, warnings: undoneSchedules(view, deployment) };
+}
+
+/** Warns of the backup schedules that the rollback of a deployment ends. */
+function undoneSchedules(view: ReadTx, { id, state }: NormalizedDeployment): readonly string[] {
+  const isRollback = state === DeploymentState.ROLLING_BACK || state === DeploymentState.ROLLED_BACK;
+  if (!isRollback && state !== DeploymentState.FAILED) return [];
+  const warnings = stepsOf(view, id).flatMap((step) => {
+    // In a stack that is left partly deployed, a service can roll back by itself.
+    const service = isRollback ? undefined : liveService(view, step.objectId);
+    const after = backupSchedulesOf((isRollback ? step.specBefore : service?.spec) ?? {});
+    const later = service !== undefined && isUpdateInProgress(service.updateStatus) ? rollbackWarnings(service) : [];
+    const ended = scheduleWarnings({ before: backupSchedulesOf(step), after });
+    return [...ended, ...later].map((text) => `${stepTitle(step)}: ${text}`);
+  });
+  return warnings.length <= WARNINGS_MAX
+    ? warnings
+    : [...warnings.slice(0, WARNINGS_MAX), 'more schedules change: see "tsswarm volume backups --schedules"'];
 }

@@ -1,27 +1,41 @@
 // Validates a service spec and throws InvalidArgument naming the field. It does not use the store: conflicts with other
 // objects are checked when the service is written.
 
+import { SECTIONS, type Sections } from "../../../proto/fields/sections.ts";
+import { typedRows } from "../../../proto/fields/table.ts";
+import { rangeOf } from "../../../proto/fields/values.ts";
 import {
   EndpointSpec_Mode,
   type PortConfig,
   PortConfig_Protocol,
   PortConfig_PublishMode,
   ServiceSpec,
+  type UpdateConfig,
+  UpdateConfig_FailureAction,
+  UpdateConfig_Order,
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { FEW_PORTS_MAX, PORTS_MAX, isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import { toSnakeCase } from "../../../proto/model/service/spec-diff.ts";
 import { approximateBytes } from "../../store/size.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { checkBackupSchedules } from "./backups.ts";
 import { checkMode } from "./mode.ts";
 import { checkSpecLabels, checkName } from "./names.ts";
 import { checkAttachments } from "./attachments.ts";
-import { checkRanges } from "./ranges.ts";
 import { checkRoutes } from "./routes.ts";
 import { checkTask } from "./task.ts";
-import { checkUpdateConfig } from "./update.ts";
-import { type Field, checkEnum, checkList, checkNumber, checkText, checkUnique, fieldError } from "./fields.ts";
+import {
+  type Field,
+  checkEnum,
+  checkList,
+  checkNumber,
+  checkText,
+  checkUnique,
+  fieldError,
+  invalidField,
+} from "./fields.ts";
 import { checkAutoscalePolicy } from "./autoscale.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
@@ -34,6 +48,17 @@ export const SPEC_BYTES_MAX = 131_072;
 const ESTIMATE_MAX = 165_000;
 /** Nodes report host ports with their names, and the dispatcher accepts no longer ones. */
 const PORT_NAME_MAX = 64;
+
+/** Selected once, because searching the table would be half the cost of validating a spec. */
+const NUMBERS = (Object.keys(SECTIONS) as readonly (keyof Sections)[]).map((name) => {
+  const { empty, get, rows } = SECTIONS[name];
+  return {
+    name,
+    empty,
+    get,
+    numbers: typedRows(rows).filter(([, { type }]) => type === "integer" || type === "duration"),
+  };
+});
 
 /** Throws InvalidArgument for the first invalid field. */
 export function validateServiceSpec(spec: NormalizedServiceSpec): void {
@@ -86,5 +111,49 @@ function checkEndpointMode({ endpoint }: NormalizedServiceSpec): void {
     throw fieldError(
       "endpoint.mode",
       `port published with ingress mode can't be used with dnsrr mode: publish port ${port.targetPort} with mode=host, or use vip`,
+    );
+}
+
+/**
+ * Checks every integer and duration of a service spec against its range in the field table (proto/fields). Throws
+ * InvalidArgument for the first number that is out of range.
+ */
+function checkRanges(spec: NormalizedServiceSpec): void {
+  const mode = toSnakeCase(spec.mode.$case);
+  const prefixes: Readonly<Record<keyof Sections, string>> = {
+    service: "",
+    mode: `${mode}.`,
+    schedule: `${mode}.schedule.`,
+    task: "task.",
+    container: "task.container.",
+    health: "task.container.healthcheck.",
+    limits: "task.limits.",
+    reservations: "task.reservations.",
+    restart: "task.restart.",
+    placement: "task.placement.",
+    update: "update.",
+    rollback: "rollback.",
+    endpoint: "endpoint.",
+  };
+  for (const { empty, get, name, numbers } of NUMBERS) {
+    const message = get(spec);
+    if (message === undefined) continue;
+    for (const [key, row] of numbers) {
+      const value: unknown = Reflect.get(message, key);
+      if (value !== Reflect.get(empty, key))
+        checkNumber({ path: prefixes[name] + toSnakeCase(key), value: Number(value) }, rangeOf(row));
+    }
+  }
+}
+
+/** Validates a service's update and rollback configs. Throws InvalidArgument for the first invalid field. */
+function checkUpdateConfig({ path, value }: Field<UpdateConfig>): void {
+  checkEnum({ path: `${path}.failure_action`, value: value.failureAction }, UpdateConfig_FailureAction);
+  checkEnum({ path: `${path}.order`, value: value.order ?? UpdateConfig_Order.STOP_FIRST }, UpdateConfig_Order);
+  const { maxFailureRatio } = value;
+  if (!(maxFailureRatio >= 0 && maxFailureRatio <= 1))
+    throw invalidField(
+      { path: `${path}.max_failure_ratio`, value: maxFailureRatio },
+      "it must be a number from 0 to 1",
     );
 }

@@ -6,6 +6,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../../proto/gen/control.ts";
 import { nodeName } from "../../../proto/model/node-name.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -14,6 +15,8 @@ import { isPaused, probationSummary } from "../../../proto/model/service/update-
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { displacedPredecessor } from "../../placement/standby.ts";
+import { resourceProblem } from "../../routing/resources.ts";
+import { isInMaintenance } from "../../routing/stored-routes.ts";
 import type { Store } from "../../store/store.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -24,7 +27,6 @@ import { compareText } from "../text.ts";
 import { certificateNotes } from "./certificates.ts";
 import { startFirstAdvice, whyNotPlaced } from "./placement.ts";
 import { reasonFor } from "./reason.ts";
-import { routeNotes } from "./route-options.ts";
 
 export interface WhyDeps {
   readonly store: Store;
@@ -144,4 +146,15 @@ export function reasonOf({ updateStatus }: NormalizedService): string {
   return isPaused(updateStatus)
     ? `the update is paused: ${updateStatus.message}`
     : probationSummary(updateStatus) || canarySummary(updateStatus);
+}
+
+/** Explains for `tsswarm why` which of a service's routes turn requests away although its tasks may be serving. */
+function routeNotes(view: ReadTx, service: NormalizedService): readonly string[] {
+  return routesOf(service.spec).flatMap((route) => {
+    const name = routeName(route);
+    if (isInMaintenance(service, route))
+      return `route ${name} is in maintenance: end it with \`tsswarm route maintenance off ${name}\``;
+    const problem = resourceProblem(view, route);
+    return problem === undefined ? [] : `route ${name}: ${problem}`;
+  });
 }

@@ -1,9 +1,10 @@
 // Confines a deployer's backups, restores and tests to the volumes of their stacks. The managers know only a
 // volume's name, so each job also names the stack that the node must find in the volume's label.
 
+import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { denied } from "../../../proto/model/users/permissions.ts";
+import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { backupHandlers } from "../../control/backups/handlers.ts";
 import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
@@ -12,11 +13,12 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { hostOf } from "../../volumes/copies.ts";
+import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import { stackOfName } from "./backup-schedules.ts";
-import { NOT_ON_MANAGERS } from "./limits.ts";
+import { checkTaskAccess } from "./changes.ts";
+import { NOT_ON_MANAGERS, checkLimitSettings } from "./limits.ts";
 import { StackNames } from "./names.ts";
-import { checkTest, checkTestRun } from "./restore-tests.ts";
-import { Review } from "./review.ts";
+import { Review, stackOf } from "./review.ts";
 
 const OWN_METHODS = [
   "cancelRestoreTest",
@@ -82,4 +84,18 @@ function accessOf(user: NormalizedUser): BackupAccess {
         );
     },
   };
+}
+
+/** A command starts a container like the service's, so the service must be one that the user could have started. */
+function checkTest(review: Review, { job, owner }: TestPlan): void {
+  if (owner === undefined) return;
+  const { spec } = owner.service;
+  requireStack(review.user, stackOf(spec));
+  checkTaskAccess(review, spec);
+  checkLimitSettings(review, spec.task);
+  review.finish(`test volume ${job.volume}`);
+}
+
+function checkTestRun(user: NormalizedUser, run: RestoreTestRun | undefined): void {
+  if (!ownsStack(user, run?.stack)) throw denied(user, "has no access to this test: that requires the admin role");
 }

@@ -4,8 +4,8 @@
 import { ControlService } from "../../../proto/gen/control.ts";
 import type { FileRequest } from "../../../proto/gen/files.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
-import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { denied, requireStack } from "../../../proto/model/users/permissions.ts";
+import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { intercept, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
@@ -17,9 +17,12 @@ import { fileKindName } from "../../control/secrets/validate.ts";
 import { findService } from "../../control/services/services.ts";
 import { exec } from "../../control/streams/exec.ts";
 import { logs } from "../../control/streams/logs.ts";
+import { cancelOperation } from "../../control/volumes/cancel.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { servicesOn } from "../../volumes/replicas/desired.ts";
+import { growthsOf } from "../../volumes/replicas/growth.ts";
 import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
-import { cancelOwnGrowth } from "./growths.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { deployOwnStack } from "./stack.ts";
@@ -94,5 +97,27 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     capsules: (request, context) => ownCapsules({ deps, user }, request, context),
     exec: (frames, context) =>
       exec({ ...deps, admitExec: (task, open) => checkExec(new Review(view, user), task, open) }, frames, context),
+  };
+}
+
+/**
+ * Lets a deployer cancel the growths that only their own services request, because cancelling rolls those services
+ * back. `deps.store` is unguarded, because the user is checked in the transaction.
+ */
+function cancelOwnGrowth(deps: ControlDeps, user: NormalizedUser): ClusterControl["cancelVolumeOperation"] {
+  const admitGrowth = (view: ReadTx, home: NormalizedVolumeCopy): void => {
+    const services = servicesOn(view, home);
+    const others = services.filter(({ spec }) => !ownsStack(user, stackOf(spec)));
+    const isForOthers = others.flatMap((other) => growthsOf(view, other)).some((growth) => growth.home.id === home.id);
+    if (isForOthers || others.length === services.length)
+      throw denied(
+        user,
+        `may not cancel a growth of volume ${home.name} from outside their stacks: that requires the admin role`,
+      );
+  };
+  return async (request, { signal }) => {
+    if (request.kind !== "growth")
+      throw denied(user, "may not cancel a move or a failover: that requires the admin role");
+    return cancelOperation({ ...deps, admitGrowth }, request, signal);
   };
 }

@@ -1,13 +1,14 @@
 // Displays a build's progress on stderr, in the requested or detected mode.
 
 import { invalid } from "../../../../proto/base/errors.ts";
+import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
+import { count } from "../../../../proto/base/text.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { StatusResponse, VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import { type Context, writeAll } from "../../context.ts";
 import { frameOf } from "./frame.ts";
 import { PlainProgress } from "./plain.ts";
 import { Step } from "./steps.ts";
-import { excerptLines, failedStepLines, warningLines } from "./summary.ts";
 
 const FRAME_MS = 100;
 const MODES = ["plain", "tty", "quiet", "none"] as const;
@@ -16,6 +17,8 @@ const MODES = ["plain", "tty", "quiet", "none"] as const;
 export type Mode = (typeof MODES)[number];
 
 type Surroundings = Pick<Context, "env" | "stderr" | "now">;
+
+const LINES_AROUND = 2;
 
 export function progressMode(
   { env, stderr }: Surroundings,
@@ -106,4 +109,33 @@ export class Display {
     stderr.write(`\x1b[?7l${up}${lines.map((line) => `${line}\x1b[K\n`).join("")}\x1b[J\x1b[?7h`);
     this.#rowsDrawn = lines.length;
   }
+}
+
+function failedStepLines({ state, vertex, lastLines }: Step): readonly string[] {
+  if (state !== "ERROR") return [];
+  return [
+    "------",
+    ` > ${sanitizeLine(vertex.name)}:`,
+    ...lastLines.map(({ stamp, text }) => `${stamp} ${text}`),
+    "------",
+  ];
+}
+
+function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
+  if (warnings.length === 0) return [];
+  const title = ` ${count(warnings.length, "warning")} found:`;
+  const location = ([range]: VertexWarning["ranges"]): string =>
+    range?.start === undefined ? "" : ` (line ${range.start.line})`;
+  return [title, ...warnings.map(({ text, ranges }) => ` - ${sanitizeLine(text)}${location(ranges)}`)];
+}
+
+function excerptLines({ name, text, firstLine, lastLine }: Excerpt): readonly string[] {
+  const from = Math.max(1, firstLine - LINES_AROUND);
+  const lines = text.split(/\r?\n/).slice(from - 1, lastLine + LINES_AROUND);
+  const rows = lines.map((line, at) => {
+    const number = from + at;
+    return `${String(number).padStart(4)} | ${number >= firstLine && number <= lastLine ? ">>>" : "   "} ${sanitizeText(line)}`;
+  });
+  const rule = "-".repeat(20);
+  return [`${sanitizeLine(name)}:${firstLine}`, rule, ...rows, rule];
 }

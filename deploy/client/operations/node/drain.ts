@@ -1,16 +1,17 @@
 // Takes nodes out of service, or plans to.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
+import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { DRAINED_NODES_MAX } from "../../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../../proto/model/volume/move.ts";
 import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
+import { poll } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type MovesProgress, untilDrainMoved } from "../volume/move.ts";
 import { changeNode } from "./change.ts";
-import { type RouterDelay, untilRoutersDrained } from "./drain-routers.ts";
 import { type TasksMoved, untilDrained } from "./drain-wait.ts";
 import { nodeRef } from "./ref.ts";
 
@@ -28,6 +29,14 @@ export type DrainProgress =
   | MovesProgress
   | TasksMoved
   | RouterDelay;
+
+const POLL_MS = 200;
+const HEALTH_MS_MAX = 60_000;
+
+interface RouterDelay {
+  readonly kind: "router-delay";
+  readonly delayMs: number;
+}
 
 export async function drainNodes(
   client: OperationClient,
@@ -87,4 +96,41 @@ export function drainLines(event: TasksMoved | RouterDelay): readonly string[] {
   return event.kind === "tasks"
     ? [`overall progress: ${event.moved} out of ${event.total} tasks moved`, ...event.obstacles]
     : [`waiting ${printDuration(event.delayMs)} for load balancers to notice the failing health URL`];
+}
+
+/**
+ * Waits until outside load balancers have had time to stop using the drained routers. Returns once the nodes' health
+ * URLs have been failing for the cluster's drain delay, or at once if it has none. `names` maps node IDs to display
+ * names.
+ */
+async function untilRoutersDrained(
+  client: OperationClient,
+  names: ReadonlyMap<string, string>,
+  onProgress: OnProgress<RouterDelay>,
+): Promise<void> {
+  const delayMs = await poll(client, { read: () => firstPage(client), everyMs: POLL_MS }, (page, elapsedMs) => {
+    const drainDelayMs = page?.config?.drainDelayMs ?? 0;
+    const routers = (page?.routers ?? []).filter(({ down, nodeId }) => names.has(nodeId) && !down);
+    if (drainDelayMs === 0 || routers.length === 0) return 0;
+    const late = routers.find(({ draining }) => !draining);
+    if (late === undefined) return drainDelayMs;
+    if (elapsedMs < HEALTH_MS_MAX) return undefined;
+    const reason = late.error === "" ? "see its daemon's log" : late.error;
+    throw preconditionError(`the health URL of router ${late.hostname} is not failing yet: ${reason}`);
+  });
+  if (delayMs === 0) return;
+  onProgress({ kind: "router-delay", delayMs });
+  await client.clock.sleep(delayMs, client.signal);
+}
+
+async function firstPage(client: OperationClient): Promise<ListRoutesResponse | undefined> {
+  const control = await client.control();
+  try {
+    // No service has this ID, so the page has only the routers.
+    for await (const page of control.listRoutes({ serviceIds: [""] }, { signal: client.signal })) return page;
+  } catch (error) {
+    // An older daemon or leader has no routers.
+    if (!isSwarmError(error, "FailedPrecondition")) throw error;
+  }
+  return undefined;
 }

@@ -1,16 +1,17 @@
 // Loads a stack's Compose files, from disk or from supplied text.
 
+import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
+import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
 import type { Files } from "../../../docker/compose/read-context.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
-import { linesOf } from "../../small-files.ts";
+import { linesOf, readBounded } from "../../small-files.ts";
 import { pathsOf } from "./build-consent.ts";
 import { type ConsentOptions, objectionOf } from "./consent.ts";
-import { diskFiles } from "./disk.ts";
 import { ProjectPaths } from "./project-paths.ts";
 
 /** Needs either `files` or `text`. */
@@ -70,4 +71,19 @@ function pastedFiles(pasted: string): Files {
     bytes: reject,
     text: (path) => (path === "-" ? linesOf(Buffer.from(pasted), "stdin").join("\n") : reject(path)),
   };
+}
+
+/**
+ * Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe. Text is
+ * UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
+ */
+export function diskFiles(stdin?: Uint8Array): Files {
+  const known = new Map<string, Buffer | undefined>([["-", stdin && Buffer.from(stdin)]]);
+  const bytes = (path: string): Buffer => {
+    const content = known.get(path) ?? readBounded(path);
+    known.set(path, content);
+    return content;
+  };
+  const isRegular = (path: string): boolean => existsSync(path) && statSync(path).isFile();
+  return { bytes, isRegular, text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n") };
 }

@@ -2,16 +2,18 @@
 // images, builds and containers belong to one node. Only calls to the cluster's API move on if that daemon is gone.
 
 import { abortable } from "../../../../proto/base/abort.ts";
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, unlessInvalid } from "../../../../proto/base/errors.ts";
+import { parseEndpoint } from "../../contexts/endpoint.ts";
+import { ENDPOINTS_MAX } from "../../contexts/parse.ts";
 import { resolveSelection } from "../../contexts/resolve.ts";
-import { type Selection, type Target, socketPathOf } from "../../contexts/selection.ts";
+import { type Env, type Selection, type Target, socketPathOf } from "../../contexts/selection.ts";
+import { readContext, writeContext } from "../../contexts/store.ts";
 import { HttpTransport } from "../http.ts";
 import { openHttpTransport } from "../open-http.ts";
 import type { Transports } from "../transports.ts";
 import { type Candidates, contextFor } from "./commands.ts";
 import { type Chosen, chooseEndpoint, isTemporary } from "./failover.ts";
 import { Link, closeOnAbort } from "./link.ts";
-import { refreshManagers } from "./refresh.ts";
 import type { Connect } from "./rpc.ts";
 import { SSH_CONNECT_MS } from "./ssh.ts";
 import { dialNode, upgradeToRpc } from "./upgrade.ts";
@@ -30,6 +32,8 @@ export interface RemoteOptions {
   /** Closes connections, which some calls still need after Ctrl-C. */
   readonly closed: AbortSignal;
 }
+
+const WAIT_MS = 2_000;
 
 /** Returns a path if the selection is only a local socket. Throws if it is invalid, or unfit for the command. */
 export function openRemote(options: RemoteOptions): Transports | string {
@@ -110,4 +114,31 @@ function shared<T>(open: () => Promise<T>): () => Promise<T> {
       opened = undefined;
       throw error;
     }));
+}
+
+/**
+ * Keeps a saved context's list of managers up to date. Adds new managers and drops former ones. Other endpoints, such
+ * as public addresses, and the order are preserved.
+ */
+async function refreshManagers(
+  link: Link,
+  { cert, env, name }: { readonly env: Env; readonly name: string; readonly cert: string | undefined },
+): Promise<void> {
+  const http = new HttpTransport(link, AbortSignal.any([link.signal, AbortSignal.timeout(WAIT_MS)]));
+  const { Swarm } = (await http.object("GET /info", {})) as {
+    readonly Swarm?: { readonly RemoteManagers?: readonly { readonly Addr: string }[] | null };
+  };
+  const managers = (Swarm?.RemoteManagers ?? [])
+    .map(({ Addr }) => `tcp://${Addr}`)
+    .filter((url) => unlessInvalid(() => parseEndpoint(url)) !== undefined)
+    .slice(0, ENDPOINTS_MAX)
+    .sort();
+  // The context may have been replaced since the command started.
+  const saved = readContext(env, name);
+  if (managers.length === 0 || saved.tls?.cert !== cert || managers.join() === saved.managers?.join()) return;
+  const retained = saved.endpoints.filter(
+    (url) => url === link.peer || saved.managers?.includes(url) !== true || managers.includes(url),
+  );
+  const endpoints = [...new Set([...retained, ...managers])].slice(0, ENDPOINTS_MAX);
+  await writeContext(env, name, { ...saved, endpoints, managers });
 }

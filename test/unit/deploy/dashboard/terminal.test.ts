@@ -4,8 +4,12 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { INPUT_CHUNK_BYTES, INPUT_WINDOW, type TerminalItem } from "../../../../deploy/dashboard/api/terminal.ts";
-import { openFrame, parseInput } from "../../../../deploy/dashboard/server/views/task/terminal-input.ts";
-import { OUTPUT_WINDOW_BYTES, relayTerminal } from "../../../../deploy/dashboard/server/views/task/terminal.ts";
+import {
+  OUTPUT_WINDOW_BYTES,
+  openFrame,
+  parseInput,
+  relayTerminal,
+} from "../../../../deploy/dashboard/server/views/task/terminal.ts";
 import { Queue } from "../../../../proto/base/queue.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 

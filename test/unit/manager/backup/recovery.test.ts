@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { volumeConflict } from "../../../../manager/alerts/volume-conflict.ts";
+import { volumeConflict } from "../../../../manager/alerts/detect.ts";
 import { beginRecovery, haltRecovery } from "../../../../manager/backup/recovery/begin.ts";
 import { type PlannedRecovery, planRecovery } from "../../../../manager/backup/recovery/plan.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";

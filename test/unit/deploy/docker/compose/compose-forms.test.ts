@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { diskFiles } from "../../../../../deploy/client/operations/stack/disk.ts";
+import { diskFiles } from "../../../../../deploy/client/operations/stack/load.ts";
 import type { LoadRequest } from "../../../../../deploy/docker/compose/load.ts";
 import { printProject } from "../../../../../deploy/docker/compose/print.ts";
 import { type Texts, printedWeb, projectOf, shop, specOf, web } from "./support/project.ts";

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
+import { diskFiles } from "../../../../../deploy/client/operations/stack/load.ts";
 import { readInput } from "../../../../../deploy/client/small-files.ts";
-import { diskFiles } from "../../../../../deploy/client/operations/stack/disk.ts";
 import { printedWeb, web } from "./support/project.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "tsswarm-compose-"));

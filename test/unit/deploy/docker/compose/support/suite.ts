@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { diskFiles } from "../../../../../../deploy/client/operations/stack/disk.ts";
+import { diskFiles } from "../../../../../../deploy/client/operations/stack/load.ts";
 import type { LoadRequest } from "../../../../../../deploy/docker/compose/load.ts";
 import { isMapping } from "../../../../../../deploy/docker/compose/location.ts";
 import { conformanceFiles } from "../../../../../raft/support/conformance.ts";
