@@ -6,7 +6,6 @@ import type { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { because } from "../../proto/base/reason.ts";
-import { isDiskFull } from "../../proto/base/disk-full.ts";
 import {
   AssignmentChange_Action,
   type AssignmentsMessage,

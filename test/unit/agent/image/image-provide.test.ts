@@ -12,6 +12,7 @@ import { silentLogger } from "../../../../proto/base/log.ts";
 import { ImageProgress } from "../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { familiarReference } from "../../../../proto/model/image/reference.ts";
+import type { ReportProgress } from "../../../../proto/model/task/status.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 
 const live = new AbortController().signal;

@@ -213,7 +213,7 @@ test("a task without a node in the backup may be running, and a backup taken dur
   cluster.settle();
   const pending = saved(cluster, "web");
   await hold(cluster);
-  const started = { ...pending, status: { ...pending.status, state: TaskState.RUNNING, error: "" } };
+  const started = { ...pending, status: { ...pending.status, state: TaskState.RUNNING, error: "", why: undefined } };
   report(cluster, "n1", [started, { ...started, id: "second", slot: 2 }]);
   assert.deepEqual(live(cluster, "web"), [pending.id, "second"]);
   await hold(cluster);
