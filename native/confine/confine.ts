@@ -2,13 +2,11 @@
 // daemon, and so do its children.
 
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Duplex, type Readable, type Writable } from "node:stream";
-
 import { SwarmError } from "../../proto/base/errors.ts";
 import { defaultVolumePath } from "../binaries.ts";
-import { type ProcessIo, programIo } from "./io.ts";
 import { type ConfinedProgram, capabilityMask, mountArguments, systemCallFilter } from "./policy.ts";
 
 export interface ConfinedExit {
@@ -16,6 +14,12 @@ export interface ConfinedExit {
   readonly code: number;
   /** The end of its error output, trimmed. */
   readonly stderr: string;
+}
+
+/** Bytes passed to system calls, for files, pipes and sockets alike. */
+interface ProcessIo {
+  readonly readBytes: number;
+  readonly writtenBytes: number;
 }
 
 /** Errors on the streams, such as EPIPE, need no listener: `exited` reports the cause. */
@@ -97,4 +101,23 @@ export function startConfined(program: ConfinedProgram, signal: AbortSignal): Co
     interrupt: () => void child.kill("SIGINT"),
     io: () => (child.exitCode === null && child.signalCode === null ? programIo(child.pid) : undefined),
   };
+}
+
+/**
+ * Reads the I/O counters of a confined program, for programs that report no progress themselves. The program is the
+ * first child of the namespace's init, which is the only child of the helper.
+ */
+function programIo(helperPid: number | undefined): ProcessIo | undefined {
+  try {
+    const text = readFileSync(`/proc/${firstChild(firstChild(String(helperPid)))}/io`, "utf8");
+    const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(text)?.[1] ?? 0);
+    return { readBytes: field("rchar"), writtenBytes: field("wchar") };
+  } catch {
+    // It has not started or has exited, or the kernel lacks these files.
+    return undefined;
+  }
+}
+
+function firstChild(pid: string): string {
+  return readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ")[0] ?? "";
 }

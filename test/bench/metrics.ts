@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { childCgroups, processesIn } from "../../native/cgroup/files.ts";
-import { detectCgroups } from "../../native/cgroup/layout.ts";
+import { detectCgroups } from "../../native/cgroup/cgroup.ts";
 import { runProgram } from "../cluster/support/program.ts";
 import type { Bench } from "./main.ts";
 import type { BenchRow } from "./support/row.ts";

@@ -7,8 +7,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Cgroup, type CgroupDriver, openCgroups } from "../../native/cgroup/cgroup.ts";
-import { detectCgroups } from "../../native/cgroup/layout.ts";
+import { type Cgroup, type CgroupDriver, detectCgroups, openCgroups } from "../../native/cgroup/cgroup.ts";
 import type { SpecDeviceRule } from "../../native/container/runtime-spec.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 

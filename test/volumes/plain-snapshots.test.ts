@@ -9,7 +9,7 @@ import { type TestContext, after, test } from "node:test";
 import type { EngineContainer } from "../../agent/engine/types.ts";
 import type { Writer } from "../../agent/volume/rsync/freeze.ts";
 import { type SnapshotDeps, plainSnapshots } from "../../agent/volume/rsync/snapshot.ts";
-import { detectCgroups } from "../../native/cgroup/layout.ts";
+import { detectCgroups } from "../../native/cgroup/cgroup.ts";
 import { openCgroups, startThawWatchdog } from "../../native/index.ts";
 import { defined } from "../../proto/base/assert.ts";
 import { systemClock as clock } from "../../proto/base/clock.ts";

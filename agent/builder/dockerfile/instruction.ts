@@ -1,9 +1,11 @@
 // Converts a statement into an instruction of a stage, validating the arguments of each keyword.
 
 import { never } from "../../../proto/base/assert.ts";
+import { NS_PER_MS, parseDuration } from "../../../proto/base/units.ts";
+import type { ImageHealthcheck } from "../../image/image-config.ts";
+import { quoted, syntaxError, withHint } from "./errors.ts";
 import { nameAndValue, readFlags } from "./flags.ts";
-import { healthcheckOf } from "./healthcheck.ts";
-import { syntaxError, withHint } from "./errors.ts";
+import type { Statement } from "./statement.ts";
 import { commandOf, copyOf, runOf } from "./steps.ts";
 import type { LocatedStatement } from "./syntax.ts";
 import type { Instruction } from "./types.ts";
@@ -12,6 +14,14 @@ import { firstAndRest } from "./words.ts";
 const WITH_ONE = ["USER", "WORKDIR", "STOPSIGNAL", "MAINTAINER"] as const;
 const WITH_SOME = ["ARG", "ENV", "LABEL", "EXPOSE", "VOLUME", "SHELL", "ONBUILD"] as const;
 const KEYWORDS = ["FROM", "RUN", "COPY", "ADD", "HEALTHCHECK", "CMD", "ENTRYPOINT", ...WITH_ONE, ...WITH_SOME] as const;
+
+const FIELDS = {
+  interval: "Interval",
+  timeout: "Timeout",
+  "start-period": "StartPeriod",
+  "start-interval": "StartInterval",
+  retries: "Retries",
+};
 
 export function instructionOf(statement: LocatedStatement): Instruction {
   const { text, lines, rest } = statement;
@@ -75,4 +85,28 @@ function triggerOf({ trigger, rest, heredocs }: LocatedStatement): string {
   if (keyword === "FROM" || keyword === "MAINTAINER")
     throw syntaxError(`${keyword} isn't allowed as an ONBUILD trigger`);
   return [rest, ...heredocs.map(({ content, name }) => content + name)].join("\n");
+}
+
+/** Converts HEALTHCHECK to the form stored in an image config. */
+function healthcheckOf({ args: [written = "", ...command], flags, isJson }: Statement): ImageHealthcheck {
+  const type = written.toUpperCase();
+  if (type === "") throw syntaxError("HEALTHCHECK requires at least one argument");
+  if (type === "NONE") {
+    if (command.length > 0) throw syntaxError("HEALTHCHECK NONE takes no arguments");
+    return { Test: ["NONE"] };
+  }
+  const given = readFlags(flags, Object.keys(FIELDS));
+  const options = Object.entries(FIELDS).flatMap(([flag, field]) => {
+    const text = given.text(flag) || "0";
+    const value = flag === "retries" ? retries(text) : parseDuration(text) * NS_PER_MS;
+    return value === 0 ? [] : [[field, value] as const];
+  });
+  if (type !== "CMD") throw syntaxError(`Unknown type ${quoted(type)} in HEALTHCHECK (try CMD)`);
+  if (command.length === 0) throw syntaxError("Missing command after HEALTHCHECK CMD");
+  return { Test: [isJson ? "CMD" : "CMD-SHELL", ...command], ...Object.fromEntries(options) };
+}
+
+function retries(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw syntaxError(`--retries must be a non-negative integer, not ${quoted(text)}`);
+  return Number(text);
 }

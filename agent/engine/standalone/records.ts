@@ -11,7 +11,6 @@ import { RestartRule_Condition, StoredContainer, StoredState } from "../../../pr
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { normalizeConfig } from "../config.ts";
 import type { NormalizedConfig } from "../types.ts";
-import { readIdMap, withStoredIdMap } from "./stored-id-map.ts";
 
 const CONTAINER_FILE = "container.pb";
 /** Replaces CONTAINER_FILE for an ephemeral container, and is not synced. */
@@ -30,6 +29,8 @@ export interface Records {
   readonly stored: Stored;
   readonly state: StoredState;
 }
+
+const RULE = /^a user namespace \((\d+):(\d+):(\d+)\) needs tsswarm 0\.3\.0 or later$/;
 
 /** Whether the container must survive a power failure. */
 export function isPersistent({ config, isOfBuild }: Stored): boolean {
@@ -85,4 +86,22 @@ async function replace(path: string, bytes: Uint8Array, isSynced: boolean): Prom
   } catch (error) {
     throw wrapDiskFullError(error, path);
   }
+}
+
+/**
+ * Stores the range of a container's user namespace as an invalid device rule. Releases before 0.3.0 would ignore a new
+ * field and run the container as the host's root. They keep this rule, and report it instead of starting the container.
+ */
+function withStoredIdMap(config: NormalizedConfig, idMap: IdMap | undefined): NormalizedConfig {
+  if (idMap === undefined) return config;
+  const rule = `a user namespace (${idMap.uid}:${idMap.gid}:${idMap.size}) needs tsswarm 0.3.0 or later`;
+  return { ...config, options: { ...config.options, deviceRules: [rule, ...config.options.deviceRules] } };
+}
+
+function readIdMap(config: NormalizedConfig): { readonly config: NormalizedConfig; readonly idMap?: IdMap } {
+  const [first = "", ...deviceRules] = config.options.deviceRules;
+  const found = RULE.exec(first);
+  if (found === null) return { config };
+  const idMap = { uid: Number(found[1]), gid: Number(found[2]), size: Number(found[3]) };
+  return { config: { ...config, options: { ...config.options, deviceRules } }, idMap };
 }

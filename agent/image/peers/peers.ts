@@ -1,5 +1,6 @@
 // This node's role in peer-to-peer image distribution: finding sources for an image, and serving images to other nodes.
 
+import { connect } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -7,11 +8,10 @@ import type { BlobsService } from "../../../proto/gen/blobs.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { Origin } from "../content.ts";
 import { BlobServer, type ContentSource } from "./blob-server.ts";
-import { TrackerClient, type TrackerClientOptions } from "./tracker-client.ts";
-import { probePort } from "./probe.ts";
 import { PeerOrigin } from "./peer-origin.ts";
-import { FIRST_MESSAGE_TIMEOUT_MS, type BlobReaderOptions } from "./read-blob.ts";
 import { ReadAuthorizer } from "./read-authorizer.ts";
+import { FIRST_MESSAGE_TIMEOUT_MS, type BlobReaderOptions } from "./read-blob.ts";
+import { TrackerClient, type TrackerClientOptions } from "./tracker-client.ts";
 
 /** How long peers are skipped after none of several nodes responded. */
 const SKIP_PEERS_MS = 60_000;
@@ -113,4 +113,23 @@ export class ImagePeers {
       return [];
     }
   }
+}
+
+/**
+ * Probes a node's image port, so that a firewall that drops connections can be detected for many nodes at once. `addr`
+ * is host:port. A refused connection also counts as a response, because it causes no delay.
+ */
+function probePort(addr: string, { clock, ms }: { readonly clock: Clock; readonly ms: number }): Promise<boolean> {
+  const at = addr.lastIndexOf(":");
+  return new Promise((resolve) => {
+    const socket = connect({ host: addr.slice(0, at).replace(/^\[|\]$/g, ""), port: Number(addr.slice(at + 1)) });
+    const end = (answers: boolean): void => {
+      cancel();
+      socket.destroy();
+      resolve(answers);
+    };
+    const cancel = clock.after(ms, () => end(false));
+    socket.once("connect", () => end(true));
+    socket.once("error", () => end(true));
+  });
 }

@@ -1,11 +1,14 @@
 // Computes usage rates between two samples.
 
-import { type Figures, Usage } from "../../../proto/gen/figures.ts";
+import { type Figures, type Traffic, Usage } from "../../../proto/gen/figures.ts";
 import { totalUsage, sumsByName } from "../../../proto/model/monitoring/stats.ts";
-import type { ContainerSample, PortSample, Run, Span } from "../types.ts";
-import { trafficBetween } from "./traffic-rates.ts";
+import { hasTraffic } from "../../../proto/model/monitoring/traffic.ts";
+import type { ContainerSample, NodeSample, PortSample, Run, Span, TrafficCounters } from "../types.ts";
 
 const US_A_SECOND = 1_000_000;
+
+/** The router measures every second. Counters that are older than this have stood still. */
+const FRESH_MS = 3_000;
 
 /** `tasksOf` names the services whose tasks are listed individually. */
 export function statsBetween({ before, after }: Span, ended: readonly Run[], tasksOf: readonly string[] = []): Figures {
@@ -82,4 +85,35 @@ function runKey({ id, startedAtMs }: Run): string {
 /** Omits the service, which is unknown for the port of a task that has not been adopted yet. */
 function portKey({ port, protocol }: PortSample): string {
   return `${port}/${protocol}`;
+}
+
+/**
+ * Computes each routed service's request rates between two samples of the node. Omits idle services, which would take
+ * the place of others in a stored minute.
+ */
+function trafficBetween(span: Span): readonly Usage[] {
+  const now = countersAt(span.after);
+  let was = countersAt(span.before);
+  // A short span can fall between two measurements.
+  if (now.monotonicMs === was.monotonicMs) was = span.after.router?.previous ?? was;
+  const seconds = (now.monotonicMs - was.monotonicMs) / 1_000;
+  if (seconds <= 0) return [];
+  return [...now.services].flatMap(([id, { errors, latencyCounts, name, requests }]) => {
+    const earlier = was.services.get(id);
+    // Counters that decreased were reset.
+    const base = earlier !== undefined && earlier.requests <= requests ? earlier : undefined;
+    const rate = (count: number, before = 0): number => Math.max(0, count - before) / seconds;
+    const traffic: Traffic = {
+      requests: rate(requests, base?.requests),
+      errors: rate(errors, base?.errors),
+      latencies: latencyCounts.map((count, bucket) => rate(count, base?.latencyCounts[bucket])),
+    };
+    return hasTraffic(traffic) ? Usage.create({ name, traffic }) : [];
+  });
+}
+
+/** Counters advance in steps, so dividing by the time between the node's samples would make short spans erratic. */
+function countersAt({ monotonicMs, router }: NodeSample): TrafficCounters {
+  if (router !== undefined && monotonicMs - router.latest.monotonicMs <= FRESH_MS) return router.latest;
+  return { monotonicMs, services: router?.latest.services ?? new Map() };
 }

@@ -1,7 +1,13 @@
 // The backup job: gives restic a volume as it is at one instant.
 
+import { runCommand } from "../../../native/index.ts";
+import { withDeadline } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { preconditionError } from "../../../proto/base/errors.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { containerIdOf } from "../../../proto/base/container-id.ts";
+import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { checkCopyable } from "../copies.ts";
@@ -11,11 +17,18 @@ import { identify } from "../restic/keys.ts";
 import type { Remote, Restic } from "../restic/restic.ts";
 import { createSnapshot } from "../restic/snapshots.ts";
 import { resticMinor } from "../restic/version.ts";
+import type { Writer } from "../rsync/freeze.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies, WithSnapshot } from "../types.ts";
 import { type Files, readInPlace } from "./in-place.ts";
 import { survey } from "./losses.ts";
 import { FILES_DIR, MANIFEST_FILE, type Manifest } from "./manifest.ts";
-import { type PreCommandDeps, runPreCommand } from "./pre-command.ts";
+
+const OUTPUT_CHARS_MAX = 300;
+
+interface PreCommandDeps {
+  readonly containers: () => readonly Pick<Writer, "running">[];
+  readonly clock: Clock;
+}
 
 export interface BackupDeps extends PreCommandDeps {
   readonly restic: Restic;
@@ -104,4 +117,31 @@ async function backUp(
   );
   const warnings = entries === 0 ? [`volume ${name} is empty`] : losses;
   return { snapshotId, doneBytes: sizeBytes, totalBytes: sizeBytes, warnings };
+}
+
+/** Runs a schedule's command, such as a database dump, in the task that uses the volume. */
+async function runPreCommand(
+  { clock, containers }: PreCommandDeps,
+  { args, taskId, timeoutMs }: TaskCommand,
+  signal: AbortSignal,
+): Promise<void> {
+  const id = containerIdOf(taskId);
+  const container = containers()
+    .map((each) => each.running())
+    .find((each) => each?.id === id);
+  if (container === undefined)
+    throw preconditionError("the pre-backup command cannot run, because its task has stopped");
+  let output = "";
+  const onOutput = (chunk: Buffer): void => {
+    output = (output + chunk.toString()).slice(-OUTPUT_CHARS_MAX);
+  };
+  const deadline = { clock, ms: timeoutMs, what: "it", parent: signal };
+  const failure = await withDeadline(deadline, (soon) => runCommand(container, { args, onOutput }, soon)).then(
+    (code) => (code === 0 ? undefined : `exited with code ${code}`),
+    (error: unknown) => `failed: ${errorText(error)}`,
+  );
+  signal.throwIfAborted();
+  if (failure === undefined) return;
+  const detail = sanitizeLine(output.trim());
+  throw preconditionError(`the pre-backup command ${failure}${detail === "" ? "" : `: ${detail}`}`);
 }

@@ -1,7 +1,9 @@
 // The restore job: extracts a backup into a staged copy, which the leader then activates.
 
+import { startConfined } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
 import { checkStack } from "../request.ts";
@@ -12,9 +14,15 @@ import { resticMinor } from "../restic/version.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies } from "../types.ts";
 import { remoteOf } from "./back-up.ts";
 import { countContents } from "./contents.ts";
-import { digHoles } from "./holes.ts";
-import { FILES_DIR, MANIFEST_BYTES_MAX, MANIFEST_FILE, type Manifest } from "./manifest.ts";
-import { damaged, parseManifest, restoredVolume } from "./manifest.ts";
+import {
+  FILES_DIR,
+  MANIFEST_BYTES_MAX,
+  MANIFEST_FILE,
+  type Manifest,
+  damaged,
+  parseManifest,
+  restoredVolume,
+} from "./manifest.ts";
 import { type RoomDeps, fillStaged } from "./room.ts";
 
 /** `restore --sparse` exists from restic 0.15. */
@@ -24,6 +32,11 @@ export interface RestoreDeps extends RoomDeps {
   readonly restic: Restic;
   readonly copies: Pick<VolumeCopies, "checkReplaceable" | "locked">;
 }
+
+/** Making a hole counts as a write, so the times are put back. A file system without holes keeps the zeros. */
+const EACH = 'for f; do t=$(stat -c %y "$f") || exit; fallocate --dig-holes "$f"; touch -m -d "$t" "$f" || exit; done';
+/** Programs are left alone, because a write removes their capabilities. */
+const ALL = `exec find /volume -type f -size +64k ! -perm /7111 -exec sh -c '${EACH}' sh {} +`;
 
 export function restoreHandler(deps: RestoreDeps): JobHandler {
   const { copies, staging } = deps;
@@ -126,4 +139,12 @@ async function extract(
     throw preconditionError(
       `backup ${id.slice(0, 8)} is incomplete: it has ${found.entries} of ${entries} files and ${found.sizeBytes} of ${sizeBytes} bytes; choose another backup, or recover what it has with plain restic`,
     );
+}
+
+/** Turns the zeros in restored files back into holes, which restic does by itself only from 0.15. */
+async function digHoles(dir: string, signal: AbortSignal): Promise<void> {
+  const mounts = [{ source: dir, target: "/volume", writable: true }];
+  const program = { path: "/bin/sh", args: ["-c", ALL], mounts, env: { PATH: "/usr/bin:/bin", TZ: "UTC" } };
+  const { code, stderr } = await startConfined(program, signal).exited;
+  if (code !== 0) throw preconditionError(`cannot restore the holes of sparse files: ${sanitizeLine(stderr)}`);
 }

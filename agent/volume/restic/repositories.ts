@@ -1,9 +1,12 @@
 // Implements the leader's operations on a repository with restic.
 
+import { once } from "node:events";
+import { PassThrough } from "node:stream";
+import { childSignal } from "../../../proto/base/abort.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
-import type { Repositories, SealedState, StoredState } from "../../../proto/model/volume/repository.ts";
-import { IMAGES_DIR, fetchBlob } from "./blobs.ts";
+import type { BackupBlob, Repositories, SealedState, StoredState } from "../../../proto/model/volume/repository.ts";
 import { findDamage } from "./check.ts";
 import { forget, prune, repairIndex, unlock } from "./cleanup.ts";
 import { repositoryError } from "./failure.ts";
@@ -11,10 +14,13 @@ import { connect, removeKey } from "./keys.ts";
 import { despitePrune, isIndexSound } from "./pack-index.ts";
 import { LONG, type Remote, type Restic } from "./restic.ts";
 import { createSnapshot, findBackup, listBackups } from "./snapshots.ts";
+import { isSnapshotId } from "./tags.ts";
 
 const STATE_FILE = "cluster.backup";
 /** A little more than the largest state that can be restored. */
 const STATE_BYTES_MAX = 1_100 * 2 ** 20;
+
+const IMAGES_DIR = "/images";
 
 export function resticRepositories(restic: Restic): Repositories {
   const creating = new KeyedLock();
@@ -68,4 +74,30 @@ async function readState(remote: Remote, id: string, signal: AbortSignal): Promi
   const args = ["dump", "--quiet", backup.id, `/${STATE_FILE}`];
   await restic.run(repository, { args, onOutput, access: "read", limits: LONG }, signal);
   return chunks;
+}
+
+/** Streams one blob of the images that a backup of the cluster's state includes. */
+async function* fetchBlob(
+  { repository, restic }: Remote,
+  { backupId, digest }: BackupBlob,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const hex = /^sha256:([0-9a-f]{64})$/.exec(digest)?.[1];
+  if (hex === undefined || !isSnapshotId(backupId)) throw invalid("invalid backup ID or digest");
+  const until = childSignal(signal);
+  const output = new PassThrough({ highWaterMark: 2 ** 20 });
+  const onOutput = (chunk: Buffer): Promise<unknown> | undefined =>
+    output.write(chunk) ? undefined : once(output, "drain", { signal: until.signal });
+  const args = ["dump", "--quiet", backupId, `${IMAGES_DIR}/${hex}`];
+  const exited = restic.run(repository, { args, onOutput, access: "read", limits: LONG }, until.signal).then(
+    () => output.end(),
+    (error: unknown) => output.destroy(error as Error),
+  );
+  try {
+    yield* output as AsyncIterable<Uint8Array>;
+  } finally {
+    until.abort();
+    until.release();
+    await exited;
+  }
 }

@@ -4,15 +4,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Agent } from "../../../agent/index.ts";
-import type { GroupManager } from "../../../manager/index.ts";
+import type { GroupManager, ManagerState } from "../../../manager/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
-import type { NodeLock } from "../autolock/node-lock.ts";
 import { removeClusterState } from "../addresses/config.ts";
-import { leaveWarning } from "./leave-warning.ts";
+import type { NodeLock } from "../autolock/node-lock.ts";
 import type { NodeAgentOptions } from "./node-agent.ts";
 import { leaveRaftGroup } from "./raft-group.ts";
 
@@ -27,6 +26,11 @@ interface Leaving {
   /** Stops the agent and the manager. */
   readonly close: () => Promise<void>;
 }
+
+const BEGIN = "You are attempting to leave the swarm on a node that is participating as a manager.";
+const LAST = "Removing the last manager erases all current state of the swarm. Use `--force` to ignore this message.";
+const END =
+  "The only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.";
 
 /** Throws FailedPrecondition if the node may leave only with `--force`. */
 export function checkUnforcedLeave(manager: GroupManager | "locked" | undefined): void {
@@ -96,4 +100,19 @@ async function forgetCluster(context: LeaveContext, steps: Steps, parent: AbortS
 
 function markOf({ options }: LeaveContext): string {
   return join(options.stateDir, "node", "leaving");
+}
+
+/**
+ * Docker's warning about the consequences when a manager tries to leave without --force. Pure. The counts cover voting
+ * managers, including this one.
+ */
+export function leaveWarning(state: Pick<ManagerState, "leader" | "members">): string {
+  const voters = state.members.filter((member) => !member.isLearner);
+  const reachable = voters.filter((member) => member.isReachable || member.isSelf).length;
+  if (voters.length <= 1) return `${BEGIN} ${LAST}`;
+  if (state.leader === undefined) return `${BEGIN} Doing so may lose the consensus of your cluster. ${END}`;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const left = reachable - 1;
+  if (left >= quorum) return `${BEGIN} ${END}`;
+  return `${BEGIN} Removing this node leaves ${left} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. ${END}`;
 }

@@ -1,13 +1,19 @@
 // Adds this node to the managers' Raft group during `swarm join`, and removes it during `swarm leave`.
 
+import type { NodeIdentity } from "../../../agent/index.ts";
 import type { GroupManager } from "../../../manager/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import { abortManagerJoin } from "./abort-manager-join.ts";
+import { RaftMembershipService } from "../../../proto/gen/raft.ts";
+import { tlsChannel } from "../../../proto/rpc/channel.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
+import { clientCredentials } from "../../../proto/rpc/tls.ts";
 import type { DaemonContext } from "../components.ts";
 import { ManagerServer } from "./manager-server.ts";
 
 const LEAVE_GROUP_MS = 15_000;
+
+const REPLY_TIMEOUT_MS = 3_000;
 
 /**
  * The node already has a manager certificate. If joining the Raft group fails, this tells the cluster that it will
@@ -51,5 +57,21 @@ export async function leaveRaftGroup(
     logger.warn("this manager is leaving but is still a Raft member; demote it on another manager", {
       error: errorText(error),
     });
+  }
+}
+
+/**
+ * Tells the cluster that a node with a manager certificate failed to join, so the cluster removes it and stops waiting
+ * for it. Calls the first manager (host:port), which forwards the request.
+ */
+async function abortManagerJoin(identity: NodeIdentity, managers: readonly string[]): Promise<void> {
+  const [first] = managers;
+  if (first === undefined) return;
+  const channel = tlsChannel(first, clientCredentials(identity.tls));
+  try {
+    const { signal } = new AbortController();
+    await createClient(RaftMembershipService, channel).leave({}, { signal, timeoutMs: REPLY_TIMEOUT_MS });
+  } finally {
+    channel.close();
   }
 }

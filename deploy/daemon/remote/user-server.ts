@@ -1,12 +1,17 @@
 // The TLS server for users. It hands a connection to the Docker API server only once its user is authenticated.
 
+import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { type Server, type TLSSocket, createServer } from "node:tls";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError, unauthenticated } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
 import type { TlsIdentity } from "../../../proto/rpc/tls.ts";
-import { rejectConnection } from "./reject.ts";
+import { errorResponse } from "../http/server/response.ts";
+import { serializeResponse } from "../http/server/send.ts";
+import type { UserCaller } from "./api.ts";
 import type { UserAdmission, UserAdmissionOptions } from "./user-admission.ts";
-import { certifiedUser } from "./user-certificate.ts";
 
 const HANDSHAKE_MS = 10_000;
 /** Detects a dead client. The kernel of one that is only blocked still answers. */
@@ -15,6 +20,15 @@ const KEEP_ALIVE_MS = 30_000;
 export interface UserServerOptions extends UserAdmissionOptions {
   /** Lifts the limits on unauthenticated connections from the one at "address:port". */
   readonly proven: (peer: string) => void;
+}
+
+/** Time to send the request and read the response. */
+const OPEN_MS_MAX = 5_000;
+
+interface CertifiedUser {
+  readonly caller: UserCaller;
+  /** Set if the user CA issued the certificate but TLS did not accept it, for example because it has expired. */
+  readonly problem: SwarmError | undefined;
 }
 
 export class UserServer {
@@ -62,4 +76,40 @@ export class UserServer {
     if (isSwarmError(error)) rejectConnection(socket, error, clock);
     else socket.destroy();
   }
+}
+
+/** Answers the first request of a connection that is not admitted. Its bytes never reach the Docker API server. */
+function rejectConnection(socket: Socket, error: SwarmError, clock: Clock): void {
+  if (socket.destroyed) return;
+  socket.once(
+    "close",
+    clock.after(OPEN_MS_MAX, () => socket.destroy()),
+  );
+  const response = errorResponse(error, error.code === "ResourceExhausted" ? 429 : undefined);
+  // Clients treat a response that precedes their request as a broken connection. Further input is discarded.
+  socket.once("data", (first: Buffer) => {
+    socket.end(serializeResponse(first.toString("latin1", 0, 5) === "HEAD " ? { ...response, body: "" } : response));
+  });
+}
+
+/**
+ * Identifies a user by the certificate of their connection. Whether that user still exists is checked afterwards.
+ * Throws Unauthenticated unless the user CA issued the client's certificate.
+ */
+function certifiedUser(socket: TLSSocket, caPem: string): CertifiedUser {
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined)
+    throw unauthenticated("this port requires a user's certificate; an admin can issue one with `tsswarm user create`");
+  if (!certificate.verify(new X509Certificate(caPem).publicKey))
+    throw unauthenticated("the certificate was not issued to a user of this cluster; ask an admin for a context");
+  const caller: UserCaller = {
+    kind: "user",
+    name: sanitizeUserName(/^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? ""),
+    keyHash: sha256Hex(certificate.publicKey.export({ format: "der", type: "spki" })),
+    addr: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
+  };
+  if (socket.authorized) return { caller, problem: undefined };
+  const reason = String(socket.authorizationError);
+  const message = `the certificate of user ${caller.name} is not valid (${reason}); check the managers' clocks`;
+  return { caller, problem: unauthenticated(message) };
 }

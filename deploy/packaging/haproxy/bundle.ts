@@ -3,23 +3,26 @@
 import {
   chmodSync,
   copyFileSync,
+  existsSync,
   globSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
+  readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { formatLicenses } from "../demo-image/debian-licenses.ts";
+import { type LicenseNotice, debianComponents, formatLicenses, sourceLocation } from "../demo-image/debian-licenses.ts";
 import { runTool } from "../package/downloads.ts";
 import { LICENSES_FILE_NAME } from "../package/licenses.ts";
 import { SBOM_FILE_NAME, formatSbom } from "../sbom.ts";
 import { ROOT } from "../target.ts";
 import { type UnpackedPackage, unpackWithLibraries } from "./debian-suite.ts";
-import { haproxyLicenses } from "./licenses.ts";
 
 const SUITE = "trixie";
 /** An older bundle is built again, so that packages get Debian's security updates. */
@@ -27,6 +30,9 @@ const AGE_MS_MAX = 24 * 3_600_000;
 const WRAPPER = join(import.meta.dirname, "wrapper.sh");
 /** glibc loads this itself when a thread exits. Lua's standard library and OpenSSL's default provider are built in. */
 const LOADED_AT_RUN_TIME = ["libgcc_s.so.1"];
+
+const COMMON_LICENSES = "/usr/share/common-licenses";
+const ABOUT = "The directory haproxy contains unmodified files of this package. HAProxy is a separate program.";
 
 /** Returns the directory of the bundle, which is cached. */
 export function haproxyBundle(architecture: string, suite: string = SUITE): string {
@@ -85,4 +91,30 @@ function writeBundle(out: string, packages: readonly UnpackedPackage[]): void {
 /** Returns the names of the libraries that an ELF file links to. */
 export function neededBy(path: string): readonly string[] {
   return runTool("readelf", ["-dW", path]).match(/(?<=\(NEEDED\).*\[)[^\]]+/g) ?? [];
+}
+
+/**
+ * The licenses and source locations of the bundled HAProxy and its libraries. `all` includes packages that only hold
+ * another one's copyright file. Throws NotFound if a text is missing.
+ */
+function haproxyLicenses(used: readonly UnpackedPackage[], all: readonly UnpackedPackage[]): readonly LicenseNotice[] {
+  const notices = used.map((from) => ({
+    name: `${from.name} (Debian 13)`,
+    components: debianComponents({ name: from.name, unpacked: from }, "debian-13"),
+    texts: [`${ABOUT}\n${sourceLocation({ name: from.name, unpacked: from })}`, copyrightOf(from, all)],
+  }));
+  const cited = notices.flatMap(({ texts }) => texts.join("\n").match(/(?<=common-licenses\/)[\w.-]*\w/g) ?? []);
+  const common = [...new Set(cited)].sort().map((name) => join(COMMON_LICENSES, name));
+  return [...notices, ...common.map((path) => ({ name: path, texts: [read(path)], components: [] }))];
+}
+
+function copyrightOf({ name, root }: UnpackedPackage, all: readonly UnpackedPackage[]): string {
+  const dir = join(root, "usr/share/doc", name);
+  const owner = lstatSync(dir).isSymbolicLink() ? basename(readlinkSync(dir)) : name;
+  return read(join(all.find((other) => other.name === owner)?.root ?? root, "usr/share/doc", owner, "copyright"));
+}
+
+function read(path: string): string {
+  if (!existsSync(path)) throw new SwarmError("NotFound", `license file ${path} is missing and must ship with HAProxy`);
+  return readFileSync(path, "utf8").trim();
 }

@@ -14,7 +14,7 @@ import { rewordSource, rewriteTest, tagsOf } from "./rewrite.ts";
 /** Their text is for other programs, is stored as data, or is a copy of released wording. */
 const NOT_REWORDED: readonly string[] = [
   "proto/model/older-reasons.ts",
-  "agent/engine/standalone/stored-id-map.ts",
+  "agent/engine/standalone/records.ts",
   "agent/router/config/",
   "agent/router/runtime/",
   "deploy/lab/",

@@ -1,22 +1,23 @@
 // The routes for local and cluster networks.
 
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { PortConfig } from "../../../../proto/gen/specs.ts";
+import { isPredefined } from "../../../../proto/model/network/filters.ts";
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
 import { localNetworkWarnings } from "../../../../proto/model/network/options.ts";
 import { requireSimplePatterns } from "../../../../proto/model/users/patterns.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
-import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
-import type { JsonObject } from "../../../docker/json/value.ts";
 import { readAttachment } from "../../../docker/json/container/read-network.ts";
+import { isEmpty } from "../../../docker/json/container/verbatim.ts";
 import { type ListedNetwork, networkMetadataJson, networkServicesJson } from "../../../docker/json/network.ts";
 import { readNetwork } from "../../../docker/json/read-network.ts";
+import { type Json, type JsonObject, compact } from "../../../docker/json/value.ts";
 import { type KnownNetwork, attachedContainers, findNetwork, listNetworks } from "../../services/network-lookup.ts";
 import { createClusterNetwork, createLocalNetwork, pruneNetworks, removeNetwork } from "../../services/networks.ts";
-import { empty, json } from "../server/response.ts";
-import type { ApiRequest } from "../server/request.ts";
 import type { Backend, CheckedRoute, Routes } from "../route.ts";
-import { dockerNetworkFields } from "./docker-form.ts";
+import type { ApiRequest } from "../server/request.ts";
+import { empty, json } from "../server/response.ts";
 
 /** Only the tsswarm CLI sends `cluster-view`. */
 const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
@@ -118,4 +119,36 @@ function containersJson(network: KnownNetwork, request: ApiRequest, backend: Bac
       },
     ]),
   );
+}
+
+/**
+ * Converts a network's JSON from the form that the tsswarm CLI prints to the form that dockerd returns. Returns the
+ * fields that differ.
+ */
+function dockerNetworkFields(json: JsonObject, network: KnownNetwork): JsonObject {
+  const ipam = json["IPAM"] as JsonObject & { readonly Config: readonly JsonObject[] };
+  const isLocal = network.scope === "local";
+  // A cluster network without containers on this node is read from the cluster's store, which has no empty maps.
+  const isStoredOnly = !isLocal && isEmpty(json["Containers"]);
+  const unused = network.spec.ipam
+    .filter(({ subnet }) => network.ipam.every((used) => used.subnet !== subnet))
+    .map(({ gateway, subnet }) => ({ Subnet: subnet, Gateway: gateway }));
+  const configs = [...ipam.Config, ...unused].map((config) => dockerSubnet(config, network));
+  return {
+    IPAM: {
+      ...ipam,
+      Options: network.spec.ipamOptions?.values ?? null,
+      Config: isLocal && isPredefined(network) ? listOrNull(configs) : configs,
+    },
+    ...(isStoredOnly && { Containers: null }),
+    ...(isStoredOnly && !isPredefined(network) && isEmpty(json["Labels"]) && { Labels: null }),
+  };
+}
+
+/** A requested subnet is shown as requested. Only the cluster adds the gateway that it chose. */
+function dockerSubnet(config: JsonObject, { scope, spec }: KnownNetwork): Json {
+  const requested = spec.ipam.find(({ subnet }) => subnet === config["Subnet"]);
+  if (requested === undefined) return config;
+  const hasGateway = scope === "swarm" || requested.gateway !== "";
+  return compact({ ...config, IPRange: requested.ipRange, Gateway: hasGateway ? config["Gateway"] : "" });
 }

@@ -5,18 +5,27 @@ import { ClusterSpec } from "../../../../proto/gen/specs.ts";
 import { checkRotationAccepted } from "../../../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
+import { pendingWarning, untilRewrapped } from "../../../client/operations/swarm/autolock.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
-import { NO_CA } from "../../../docker/json/swarm/unsupported.ts";
 import { readAvailability, readClusterSpec, readPools } from "../../../docker/json/swarm/read-cluster.ts";
 import { UINT32 } from "../../../docker/json/swarm/read-values.ts";
-import { empty, json } from "../server/response.ts";
+import { NO_CA } from "../../../docker/json/swarm/unsupported.ts";
+import type { Route, Routes } from "../route.ts";
 import { HttpError } from "../server/errors.ts";
+import { empty, json } from "../server/response.ts";
 import { withStatuses } from "../server/statuses.ts";
-import type { Routes } from "../route.ts";
-import { AUTOLOCK_ROUTES, enableAutolock, untilKeyApplied } from "./autolock.ts";
 import { readRotation, rejectInitialRoot } from "./cluster-ca.ts";
-import { mutationRoute, versionOf } from "./request.ts";
 import { clusterJson } from "./cluster-json.ts";
+import { mutationRoute, versionOf } from "./request.ts";
+
+const AUTOLOCK_ROUTES: Routes = {
+  "GET /swarm/unlockkey": async (request, { control }) =>
+    json({ UnlockKey: (await control.getUnlockKey({}, request)).key }),
+  "POST /swarm/unlock": withStatuses({ PermissionDenied: 401 }, async (request, { local }) => {
+    await local.swarmUnlock({ key: (await request.json()).string("UnlockKey") }, request);
+    return empty(200);
+  }),
+};
 
 export const CLUSTER_ROUTES: Routes = {
   ...AUTOLOCK_ROUTES,
@@ -93,4 +102,18 @@ function readOwnNode(body: Fields): Omit<SwarmJoinRequest, "remoteAddrs" | "toke
 function rejectUnsupported(spec: Fields): void {
   if (spec.object("CAConfig").objects("ExternalCAs").length > 0)
     throw new HttpError(501, `an external CA is not supported: ${NO_CA}`);
+}
+
+/** Docker's response has no place for a warning, so unreachable managers are named in the daemon's log. */
+async function untilKeyApplied(...[request, { clock, control, logger }]: Parameters<Route>): Promise<void> {
+  const status = await untilRewrapped(() => control.getUnlockKey({}, request), { clock, signal: request.signal });
+  const warning = pendingWarning(status);
+  if (warning !== undefined) logger.warn(warning);
+}
+
+async function enableAutolock(...[request, backend]: Parameters<Route>): Promise<void> {
+  const { meta, spec } = normalizeCluster(await backend.control.getCluster({}, request));
+  const tokens = { rotateWorkerToken: false, rotateManagerToken: false };
+  await backend.control.updateCluster({ version: meta.version, spec: { ...spec, autolock: true }, ...tokens }, request);
+  await untilKeyApplied(request, backend);
 }

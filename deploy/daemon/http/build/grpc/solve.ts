@@ -8,18 +8,23 @@ import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS, excerptIn } from "../../../../../proto/buildkit/status.ts";
-import type { Plan, PlanRequest, Pong, SolveRequest, SolveResponse } from "../../../../../proto/gen/buildkit.ts";
+import {
+  Plan,
+  type PlanRequest,
+  type Pong,
+  type SolveRequest,
+  type SolveResponse,
+} from "../../../../../proto/gen/buildkit.ts";
 import { fullReference, parseImageReference } from "../../../../../proto/model/image/reference.ts";
 import { runBuild } from "../../images/restricted.ts";
 import type { Backend } from "../../route.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import { imageOutput, invalidBuildRequest } from "../request.ts";
 import { sessionsOf } from "../session/sessions.ts";
-import { type Warning, checkResult } from "./check.ts";
 import { type Job, Jobs } from "./jobs.ts";
 import { linkedJobs, planOf, withLinkedImages } from "./linked.ts";
 import { readSolve } from "./options.ts";
-import { statusMessages, withExcerpt } from "./status.ts";
+import { sourceLocationOf, statusMessages, withExcerpt } from "./status.ts";
 
 const enabled = (...ids: string[]): Pong["frontend"] => ids.map((id) => ({ id, enabled: true }));
 const PONG: Pong = {
@@ -43,6 +48,8 @@ interface Scope {
   readonly job: Job;
   readonly signal: AbortSignal;
 }
+
+type Warning = Extract<BuildEvent, { kind: "warning" }>;
 
 export function solveHandlers(backend: Backend, upgrade: ApiRequest): Handler[] {
   const jobs = new Jobs(backend.clock);
@@ -134,4 +141,21 @@ function exportedOf({ imageId, pushedDigest, tags }: BuildResult): SolveResponse
     "containerimage.digest": pushedDigest ?? imageId,
     ...(tags.length > 0 && { "image.name": tags.map((tag) => fullReference(parseImageReference(tag))).join(",") }),
   };
+}
+
+/** The result of `docker build --check`: the builder's warnings in the format that buildx prints. */
+function checkResult(found: readonly Warning[]): Plan {
+  const locations = found.map(({ text, source }) => ({ text, ...sourceLocationOf(source) }));
+  const warnings = locations.map(({ text, ranges }, sourceIndex) => ({
+    ruleName: text,
+    location: { sourceIndex, ranges },
+  }));
+  const sources = locations.map(({ info }) => ({ ...info, data: Buffer.from(info?.data ?? []).toString("base64") }));
+  const metadata = {
+    "result.json": Buffer.from(JSON.stringify({ warnings, sources })),
+    "result.txt": Buffer.from(found.map(({ text }) => `WARNING: ${text}\n`).join("")),
+    "result.statuscode": Buffer.from(found.length === 0 ? "0" : "1"),
+    version: Buffer.from("1.0.0"),
+  };
+  return Plan.create({ ref: {}, metadata });
 }

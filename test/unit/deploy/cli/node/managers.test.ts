@@ -11,7 +11,7 @@ import type { Context } from "../../../../../deploy/cli/context.ts";
 import { changeRoles } from "../../../../../deploy/cli/node/update.ts";
 import { pipeBackup, readBackup, writeBackup } from "../../../../../deploy/cli/system/backup-file.ts";
 import { planLab } from "../../../../../deploy/lab/lab.ts";
-import { leaveWarning } from "../../../../../deploy/daemon/membership/leave-warning.ts";
+import { leaveWarning } from "../../../../../deploy/daemon/membership/leave-cluster.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Node, NodeDescription, NodeStatus } from "../../../../../proto/gen/objects.ts";
 import { TunnelSupport } from "../../../../../proto/gen/tunnel.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UserRequests } from "../../../../../deploy/daemon/remote/user-requests.ts";
+import { UserRequests } from "../../../../../deploy/daemon/remote/user-admission.ts";
 import { ManualClock, settled } from "../../../../support/time/manual-clock.ts";
 
 test("a burst passes, later requests wait, and other users do not", async () => {
