@@ -1,6 +1,7 @@
 // Supervises this node's tasks: applies assignments, runs one TaskManager per task, and journals and reports every
 // status. It keeps working without a manager, and reaches containers only through the Executor.
 
+import { inBatches } from "../proto/base/arrays.ts";
 import { assert } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { abortable, aborted, withDeadline } from "../proto/base/abort.ts";
@@ -174,9 +175,7 @@ export class TaskSupervisor {
       else if (entry.manager.removed) entry.again = task;
       else if (entry.manager.update(task)) this.#options.journal.note(entry.manager.task);
     }
-    for (let from = 0; from < fresh.length; from += WRITES_MAX) {
-      await Promise.all(fresh.slice(from, from + WRITES_MAX).map((task) => this.#add(task)));
-    }
+    for (const batch of inBatches(fresh, WRITES_MAX)) await Promise.all(batch.map((task) => this.#add(task)));
   }
 
   /**

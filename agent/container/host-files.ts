@@ -1,6 +1,6 @@
 // Reads the host's hosts file and resolver configuration.
 
-import { hasErrno } from "../../proto/base/errors.ts";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { readStart } from "../../proto/base/small-file.ts";
 import { parseResolvConf } from "./etc-files.ts";
 
@@ -12,11 +12,6 @@ export async function hostDnsServers(): Promise<readonly string[]> {
 }
 
 export async function readBounded(path: string): Promise<string> {
-  try {
-    return (await readStart(path, FILE_BYTES_MAX)).toString("utf8");
-  } catch (error) {
-    // The host has no resolver configuration.
-    if (hasErrno(error, "ENOENT")) return "";
-    throw error;
-  }
+  // The host may have no resolver configuration.
+  return (await readStart(path, FILE_BYTES_MAX).catch(unlessMissing))?.toString("utf8") ?? "";
 }

@@ -1,13 +1,9 @@
 // Shared engine errors with Docker's wording, and logging for background failures.
 
 import { AssertionError } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { because } from "../../proto/base/reason.ts";
-
-export function conflict(message: string): SwarmError {
-  return preconditionError(message);
-}
 
 export function noSuchContainer(ref: string): SwarmError {
   return new SwarmError("NotFound", `No such container: ${ref}`, { reason: because("no-such-container") });

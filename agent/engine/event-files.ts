@@ -4,6 +4,7 @@
 import { appendFile, mkdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { errorText } from "../../proto/base/errors.ts";
+import { tryParseJson } from "../../proto/base/json.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { EVENTS_RETAINED, type EngineEvent, type EventStore } from "./events.ts";
 
@@ -76,12 +77,7 @@ export class EventFiles implements EventStore {
 }
 
 function eventIn(line: string): readonly EngineEvent[] {
-  try {
-    const event = Object(JSON.parse(line)) as EngineEvent;
-    const hasTexts = [event.type, event.action, event.id].every((text) => typeof text === "string");
-    return hasTexts && Number.isSafeInteger(event.atUs) && event.attributes instanceof Object ? [event] : [];
-  } catch (error) {
-    if (error instanceof SyntaxError) return [];
-    throw error;
-  }
+  const event = Object(tryParseJson(line)) as EngineEvent;
+  const hasTexts = [event.type, event.action, event.id].every((text) => typeof text === "string");
+  return hasTexts && Number.isSafeInteger(event.atUs) && event.attributes instanceof Object ? [event] : [];
 }

@@ -1,11 +1,11 @@
 // Exposes a task's container through the engine. The task's controller creates, starts and removes it. Users can
 // inspect it, exec into it and stop it, which ends the task like any other exit.
 
+import { preconditionError } from "../../proto/base/errors.ts";
 import type { ImageConfig } from "../container/spec/process.ts";
 import type { ContainerUnit } from "../container/unit.ts";
 import { namedMounts } from "../container/volumes.ts";
 import { withImage } from "./config.ts";
-import { conflict } from "./errors.ts";
 import { handleOf } from "./live/handle.ts";
 import { holdFiles } from "./live/hold.ts";
 import { LOST_EXIT_CODE, LiveContainer, SIGKILL } from "./live/live.ts";
@@ -107,7 +107,7 @@ export class TaskContainer {
     const { live } = this;
     const { name, unit } = this.#source;
     const reject = (why: string): Promise<never> =>
-      Promise.reject(conflict(`container ${name} belongs to a service task: ${why}`));
+      Promise.reject(preconditionError(`container ${name} belongs to a service task: ${why}`));
     const unchangeable = (): Promise<never> => reject('change the service with "service update"');
     const once = (): Promise<never> => reject("it cannot be started again; the service replaces it with a new task");
     return handleOf(live, {

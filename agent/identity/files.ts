@@ -3,12 +3,12 @@
 // certificate. A root is stored before its certificates and removed after them.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { mkdir, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
+import { readTextIfExists } from "../../proto/base/optional-files.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { issuerDigest } from "../../proto/rpc/roots.ts";
 import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../../proto/rpc/tls.ts";
@@ -53,17 +53,17 @@ export const PLAIN_KEYS: KeyWrapper = { wrap: (keyPem) => Promise.resolve(keyPem
 
 /** Reads everything but the key, so it works while that is locked. Undefined if the node is not in a cluster. */
 export async function readPublicIdentity(dir: string): Promise<Omit<StoredIdentity, "tls"> | undefined> {
-  const [certPem, caPem] = await Promise.all([readText(join(dir, CERT)), readText(join(dir, CA))]);
+  const [certPem, caPem] = await Promise.all([readTextIfExists(join(dir, CERT)), readTextIfExists(join(dir, CA))]);
   if (certPem === undefined || caPem === undefined) return undefined;
   return { info: parseIdentity({ certPem, caPem }), managers: await readManagers(dir) };
 }
 
 /** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
 export async function readIdentity(dir: string, wrapper: KeyWrapper = PLAIN_KEYS): Promise<StoredIdentity | undefined> {
-  const certPem = await readText(join(dir, CERT));
+  const certPem = await readTextIfExists(join(dir, CERT));
   if (certPem === undefined) return undefined;
   try {
-    const caPem = await readText(join(dir, CA));
+    const caPem = await readTextIfExists(join(dir, CA));
     if (caPem === undefined) throw new Error(`${CA} is missing`);
     const keyPem = await matchingKey(dir, certPem, wrapper);
     const info = parseIdentity({ certPem, caPem });
@@ -97,17 +97,12 @@ export async function writeIdentity(dir: string, identity: StoredIdentity): Prom
 }
 
 export function readRoots(dir: string): Promise<string | undefined> {
-  return readText(join(dir, CA));
+  return readTextIfExists(join(dir, CA));
 }
 
 /** One of them must have signed the stored certificate. */
 export function writeRoots(dir: string, caPem: string): Promise<void> {
   return writeAtomic(join(dir, CA), caPem, PRIVATE);
-}
-
-/** Removes the certificate first, because the other files are ignored without it. */
-export async function removeIdentity(dir: string): Promise<void> {
-  for (const name of [CERT, KEY, NEXT_KEY, CA, METADATA, REJOIN_SECRET]) await rm(join(dir, name), { force: true });
 }
 
 /** Throws if the certificate is not a node certificate signed by one of these roots. */
@@ -136,7 +131,7 @@ export function parseIdentity(pem: { readonly certPem: string; readonly caPem: s
 async function matchingKey(dir: string, certPem: string, wrapper: KeyWrapper): Promise<string> {
   const certificate = new X509Certificate(certPem);
   for (const name of [KEY, NEXT_KEY]) {
-    const stored = await readText(join(dir, name));
+    const stored = await readTextIfExists(join(dir, name));
     const keyPem = stored === undefined ? undefined : wrapper.unwrap(stored);
     if (keyPem === undefined || !certificate.checkPrivateKey(createPrivateKey(keyPem))) continue;
     // Promote it now, or the next renewal would overwrite it with a new pending key.
@@ -163,8 +158,4 @@ async function readManagers(dir: string): Promise<readonly string[]> {
 function splitOnce(line: string): readonly [string, string] {
   const at = line.indexOf("=");
   return [line.slice(0, at), line.slice(at + 1)];
-}
-
-export function readText(path: string): Promise<string | undefined> {
-  return readFile(path, "utf8").catch(unlessMissing);
 }

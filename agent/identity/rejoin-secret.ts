@@ -4,15 +4,16 @@
 import { join } from "node:path";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import { readTextIfExists } from "../../proto/base/optional-files.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
-import { PRIVATE, REJOIN_SECRET, readText } from "./files.ts";
+import { PRIVATE, REJOIN_SECRET } from "./files.ts";
 import type { IdentityOptions } from "./identity.ts";
 
 const SECRET_BYTES = 32;
 
 /** Empty if the node has none. */
 export async function readRejoinSecret(dir: string): Promise<string> {
-  return (await readText(join(dir, REJOIN_SECRET))) ?? "";
+  return (await readTextIfExists(join(dir, REJOIN_SECRET))) ?? "";
 }
 
 /** Creates the secret if there is none. Returns undefined if that fails, because a full disk must not stop the node. */

@@ -1,6 +1,7 @@
 // The handlers for the Local service's image calls, backed by this node's store and the registries. The Local server
 // merges them with its own.
 
+import { inChunks } from "../../proto/base/bytes.ts";
 import { invalid } from "../../proto/base/errors.ts";
 import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService } from "../../proto/gen/local.ts";
 import { type Labels, compileFilters } from "../../proto/model/filters.ts";
@@ -71,8 +72,7 @@ export function createImageHandlers(
       if (refs.length === 0 || refs.length > REFS_MAX)
         throw invalid(`between 1 and ${REFS_MAX} images can be saved at once`);
       for await (const bytes of images.save(refs, signal))
-        for (let at = 0; at < bytes.length; at += CHUNK_BYTES_MAX)
-          yield { chunk: bytes.subarray(at, at + CHUNK_BYTES_MAX) };
+        for (const chunk of inChunks(bytes, CHUNK_BYTES_MAX)) yield { chunk };
     },
     imageHistory: async ({ ref }) => {
       const lines = await images.history(ref);

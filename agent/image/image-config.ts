@@ -3,6 +3,8 @@
 
 import { createHash } from "node:crypto";
 import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { isObject } from "../../proto/base/json.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../proto/base/value-limit.ts";
 
 /** An image's runtime defaults. Builders write null for absent fields. */
@@ -56,7 +58,7 @@ export function isSha256(text: unknown): text is string {
 }
 
 export function sha256(bytes: Uint8Array | string): string {
-  return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+  return `sha256:${sha256Hex(bytes)}`;
 }
 
 export async function sha256Of(stream: AsyncIterable<Uint8Array>): Promise<string> {
@@ -139,9 +141,8 @@ export function parseJson(bytes: Uint8Array, what: string): unknown {
 }
 
 export function record(value: unknown, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw invalidImage(`${what} is not an object`);
-  return value as Readonly<Record<string, unknown>>;
+  if (!isObject(value)) throw invalidImage(`${what} is not an object`);
+  return value;
 }
 
 export function strings(value: unknown, what: string): readonly string[] {

@@ -1,5 +1,6 @@
 // Reads an image's platforms, from its index or else its config, and the volumes that it declares. Nothing is stored.
 
+import { readAtMost } from "../../proto/base/bytes.ts";
 import { invalid } from "../../proto/base/errors.ts";
 import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
@@ -66,14 +67,9 @@ async function configurationOf(
 }
 
 async function wholeBlob(blob: Descriptor, origin: Pick<Origin, "blob">, signal: AbortSignal): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const piece of origin.blob(blob, { from: 0 }, signal)) {
-    pieces.push(piece);
-    length += piece.length;
-    if (length > DOCUMENT_BYTES_MAX) throw invalid(`the image config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
-  }
-  return Buffer.concat(pieces);
+  const bytes = await readAtMost(origin.blob(blob, { from: 0 }, signal), DOCUMENT_BYTES_MAX);
+  if (bytes === undefined) throw invalid(`the image config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+  return bytes;
 }
 
 function checked(bytes: Uint8Array, digest: string): Document {

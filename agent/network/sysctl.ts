@@ -1,14 +1,14 @@
 // Reads and writes sysctls in the host's network namespace. The network thread handles other namespaces.
 
-import { readFile, writeFile } from "node:fs/promises";
-import { unlessMissing } from "../../proto/base/disk.ts";
+import { writeFile } from "node:fs/promises";
+import { readTextIfExists } from "../../proto/base/optional-files.ts";
 
 /**
  * `name` is a path such as "net/ipv4/ip_forward". Returns undefined if the interface is gone or the kernel lacks the
  * feature.
  */
 export async function readSysctl(name: string): Promise<string | undefined> {
-  return (await readFile(`/proc/sys/${name}`, "utf8").catch(unlessMissing))?.trim();
+  return (await readTextIfExists(`/proc/sys/${name}`))?.trim();
 }
 
 export async function writeSysctl(name: string, value: string): Promise<void> {

@@ -1,12 +1,13 @@
 // Stores the capsules of exited tasks on this node, one file each, so that they outlive the task and its container. The
 // oldest are deleted when a count, size or age limit is exceeded.
 
-import { mkdir, readFile, readdir, rm, stat } from "node:fs/promises";
+import { mkdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { errorText, hasErrno } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { namesIn } from "../../proto/base/optional-files.ts";
 import { Capsule, type CapsulesOpen } from "../../proto/gen/streams.ts";
 import { matchesCapsuleQuery } from "../../proto/model/monitoring/capsules.ts";
 
@@ -97,12 +98,7 @@ export class CapsuleStore {
 
   /** Oldest first. */
   async #names(): Promise<string[]> {
-    try {
-      return (await readdir(this.#options.dir)).filter((name) => NAME.test(name)).sort();
-    } catch (error) {
-      if (hasErrno(error, "ENOENT")) return [];
-      throw error;
-    }
+    return (await namesIn(this.#options.dir)).filter((name) => NAME.test(name)).sort();
   }
 
   async #read(name: string): Promise<Capsule | undefined> {

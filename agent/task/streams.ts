@@ -2,6 +2,7 @@
 // the shim has to drop output as a result, it closes the session.
 
 import type { Container, Session } from "../../native/index.ts";
+import { inChunks } from "../../proto/base/bytes.ts";
 import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
@@ -135,9 +136,7 @@ async function* output(session: Session, signal: AbortSignal): AsyncGenerator<St
   while (open.size > 0) {
     for (const { name, stream } of open) {
       for (let chunk = read(stream); chunk !== null; chunk = read(stream)) {
-        for (let from = 0; from < chunk.length; from += FRAME_BYTES_MAX) {
-          yield { frame: { $case: name, value: chunk.subarray(from, from + FRAME_BYTES_MAX) } };
-        }
+        for (const value of inChunks(chunk, FRAME_BYTES_MAX)) yield { frame: { $case: name, value } };
       }
     }
     if (failure !== undefined) throw failure.error;

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { ImageDirectory, VolumeTool } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { diskErrorCode } from "../../proto/base/disk.ts";
+import { diskErrorCode, unlessMissing } from "../../proto/base/disk.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
-import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { MS_RDONLY, isBlockDevice, volumeMount } from "../../proto/model/volume/volume.ts";
 import { withServerAddress } from "./file-server.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
@@ -119,11 +119,5 @@ export async function isEmpty(dir: string): Promise<boolean> {
 }
 
 export async function exists(path: string): Promise<boolean> {
-  try {
-    await lstat(path);
-    return true;
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return false;
-    throw error;
-  }
+  return (await lstat(path).catch(unlessMissing)) !== undefined;
 }

@@ -1,5 +1,6 @@
 // Prunes volumes on a cluster node. A volume that a service refers to is kept, even if no container currently uses it.
 
+import { inBatches } from "../../proto/base/arrays.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
@@ -26,8 +27,7 @@ export async function* pruneUnneeded(
   // Do not wait for a leader if all volumes are anonymous, although a service could refer to one.
   let unknown: string | undefined = cluster.isConnected || !unused.every(isAnonymous) ? undefined : "no leader";
   let kept = 0;
-  for (let from = 0; from < unused.length; from += BATCH) {
-    const batch = unused.slice(from, from + BATCH);
+  for (const batch of inBatches(unused, BATCH)) {
     const answer = unknown ?? (await cluster.needed(namesOf(batch), signal));
     const needed = typeof answer === "string" ? namesOf(batch.filter((each) => !isAnonymous(each))) : answer;
     if (typeof answer === "string") {

@@ -3,6 +3,7 @@
 
 import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { hasErrno } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
@@ -98,12 +99,7 @@ export async function createVolumeDir(
 }
 
 export async function hasDataDir(path: string): Promise<boolean> {
-  try {
-    return (await stat(join(path, DATA))).isDirectory();
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return false;
-    throw error;
-  }
+  return (await stat(join(path, DATA)).catch(unlessMissing))?.isDirectory() ?? false;
 }
 
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */

@@ -1,8 +1,8 @@
 // What callers request of a node's volumes, and the checks of an existing volume against a request.
 
-import { createHash } from "node:crypto";
 import type { ImageDirectory } from "../../native/index.ts";
 import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
@@ -67,5 +67,5 @@ export function anonymous<T extends VolumeRequest>(request: T, name: string): T 
 
 /** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
 export function anonymousVolumeName(containerId: string, target: string): string {
-  return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
+  return sha256Hex(`tsswarm volume ${containerId} ${target}`);
 }

@@ -1,14 +1,14 @@
 // Copies that are being received, in .staged/<id>, and the renames that install one as a volume. While a volume is being
 // replaced it waits in .staged/<id>.old, so that a crash leaves either the old or the new one.
 
-import { mkdir, readFile, readdir, rename, rm, statfs } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
-import { diskErrorCode } from "../../proto/base/disk.ts";
 import { isDiskFull, wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
+import { namesIn } from "../../proto/base/optional-files.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { isExternal } from "./backends.ts";
 import { type VolumeCatalog, creationError } from "./catalog.ts";
@@ -46,7 +46,7 @@ export class StagedCopies implements VolumeStaging {
       // The daemon must start on a full disk. `staged` creates the directory too.
       if (!isDiskFull(error)) throw error;
     });
-    for (const entry of (await this.#entries()).filter((each) => each.endsWith(OLD))) {
+    for (const entry of (await namesIn(this.#dir)).filter((each) => each.endsWith(OLD))) {
       const old = join(this.#dir, entry);
       const record = await readVolume(old);
       if (record === "damaged") continue;
@@ -90,7 +90,7 @@ export class StagedCopies implements VolumeStaging {
   }
 
   async keepOnly(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    for (const id of await this.#entries()) if (!ids.has(id) && !id.endsWith(OLD)) await this.#remove(id, signal);
+    for (const id of await namesIn(this.#dir)) if (!ids.has(id) && !id.endsWith(OLD)) await this.#remove(id, signal);
   }
 
   remove(id: string, signal: AbortSignal): Promise<void> {
@@ -153,13 +153,6 @@ export class StagedCopies implements VolumeStaging {
       const record = await readVolume(path);
       if (record !== "damaged") await (await this.#catalog.backends.of(record)).detach({ record, path }, signal);
       await this.#catalog.discard(path);
-    });
-  }
-
-  #entries(): Promise<readonly string[]> {
-    return readdir(this.#dir).catch((error: unknown) => {
-      if (diskErrorCode(error) === "ENOENT") return [];
-      throw error;
     });
   }
 

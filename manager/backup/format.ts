@@ -2,6 +2,7 @@
 // encrypted (encryption.ts), a backup exposes the CA key and join tokens and must be treated as a secret.
 
 import { createHash } from "node:crypto";
+import { inChunks } from "../../proto/base/bytes.ts";
 import { type SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
 import type { MissingImage } from "../../proto/gen/backups.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
@@ -50,10 +51,7 @@ export function* encodeBackup(
   );
   yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
-    for (let from = 0; from < piece.byteLength; from += CHUNK_BYTES_MAX) {
-      const chunk = piece.subarray(from, from + CHUNK_BYTES_MAX);
-      yield hashed(Buffer.concat([lengthPrefix(chunk), chunk]));
-    }
+    for (const chunk of inChunks(piece, CHUNK_BYTES_MAX)) yield hashed(Buffer.concat([lengthPrefix(chunk), chunk]));
   }
   yield hashed(Buffer.alloc(4));
   yield digest.digest();

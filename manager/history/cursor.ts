@@ -1,6 +1,7 @@
 // One reader's position in the history. The position is only a log index, so segments can be written, fetched, found
 // corrupt or removed during a read. The cursor yields to the event loop every few milliseconds.
 
+import { inBatches } from "../../proto/base/arrays.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
 import type { KindAndObject, StoreCommit } from "../store/events.ts";
@@ -79,8 +80,7 @@ export class Cursor {
   }
 
   async #fill(objects: readonly KindAndObject[]): Promise<void> {
-    for (let from = 0; from < objects.length; from += FILL_OBJECTS)
-      await this.#work(() => this.#state.fill(objects.slice(from, from + FILL_OBJECTS)));
+    for (const batch of inBatches(objects, FILL_OBJECTS)) await this.#work(() => this.#state.fill(batch));
   }
 
   async #work<T>(action: () => T): Promise<T> {

@@ -1,7 +1,7 @@
 // Opens a container's log files, even while the shim rotates them, and reads their records forward or backward.
 
 import { type FileHandle, open, stat } from "node:fs/promises";
-import { hasErrno } from "../../proto/base/errors.ts";
+import { unlessMissing } from "../../proto/base/disk.ts";
 
 import { HEAD_BYTES, LOG_ATTRS_BYTES_MAX, firstNumber } from "./log-line.ts";
 
@@ -109,23 +109,13 @@ function split(bytes: Buffer, offset: number): { readonly lines: StoredLine[]; r
 }
 
 async function inodeOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).ino;
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return undefined;
-    throw error;
-  }
+  return (await stat(path).catch(unlessMissing))?.ino;
 }
 
 /** A file counts as "empty" until its first line, which gives the line number, is written. */
 async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
-  let handle: FileHandle;
-  try {
-    handle = await open(path, "r");
-  } catch (error) {
-    if (hasErrno(error, "ENOENT")) return "missing";
-    throw error;
-  }
+  const handle = await open(path, "r").catch(unlessMissing);
+  if (handle === undefined) return "missing";
   const head = Buffer.alloc(HEAD_BYTES);
   const { bytesRead } = await handle.read(head, 0, head.length, 0);
   const { ino, size } = await handle.stat();

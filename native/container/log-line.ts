@@ -1,5 +1,7 @@
 // Parses the two log formats defined in native/shim/log.h. The first byte of a line tells them apart.
 
+import { objectOrEmpty, tryParseJson } from "../../proto/base/json.ts";
+
 /** A full or partial line of container output. */
 export interface LogLine {
   readonly kind: "line";
@@ -74,14 +76,8 @@ function parsePlainJson(bytes: Buffer): LogLine | undefined {
 }
 
 function parseJson(bytes: Buffer): LogLine | undefined {
-  let record: Readonly<Record<string, unknown>>;
-  try {
-    record = JSON.parse(bytes.toString()) as typeof record;
-  } catch {
-    // A host crash cut the line short.
-    return undefined;
-  }
-  const { log, stream, time } = record;
+  // A host crash may have cut the line short.
+  const { log, stream, time } = objectOrEmpty(tryParseJson(bytes.toString()));
   if (typeof log !== "string" || typeof time !== "string") return undefined;
   const atUs = microsecondsOf(time);
   if (!Number.isSafeInteger(atUs)) return undefined;

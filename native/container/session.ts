@@ -5,6 +5,7 @@
 import { Readable } from "node:stream";
 
 import { abortable } from "../../proto/base/abort.ts";
+import { inChunks } from "../../proto/base/bytes.ts";
 import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { FRAME, FRAME_STDIN_MAX, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
@@ -112,10 +113,10 @@ class ShimSession implements ExecSession {
 
   async #send(data: Uint8Array): Promise<void> {
     if (!this.#stdin) throw preconditionError("standard input is not open");
-    for (let from = 0; from < data.length; from += FRAME_STDIN_MAX) {
+    for (const chunk of inChunks(data, FRAME_STDIN_MAX)) {
       if (this.#connection.closed) throw disconnectedError();
       this.#taken = Promise.withResolvers();
-      this.#connection.send(FRAME.STDIN, data.subarray(from, from + FRAME_STDIN_MAX));
+      this.#connection.send(FRAME.STDIN, chunk);
       await this.#taken.promise;
     }
   }

@@ -4,6 +4,7 @@
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { SwarmError, errorText, hasErrno, isSwarmError } from "../../proto/base/errors.ts";
+import { familyOf } from "../../proto/base/ip.ts";
 import { type NetlinkBatch, answersOf, collectReplies, encodeBatch } from "./netlink-batch.ts";
 import type { NetlinkMessage, ReceivedMessage } from "./netlink-bytes.ts";
 import { NETLINK_GENERIC, NETLINK_NETFILTER, NETLINK_ROUTE, NETLINK_SOCK_DIAG } from "./netlink-replies.ts";
@@ -20,7 +21,6 @@ import {
   bindListener,
   bindProbe,
   bindSockets,
-  familyOf,
   socketArguments,
 } from "./sockets.ts";
 import { STEP, type Step, type StepResult, resultAt } from "./thread/steps.ts";

@@ -131,11 +131,6 @@ export function deleteKeys(name: SetName, keys: readonly Uint8Array[]): readonly
   return elementMessages("DELSETELEM", name, encoded);
 }
 
-/** Deletes all elements of a set or map. */
-export function flushSet(name: SetName): NetlinkMessage {
-  return message("DELSETELEM", name.family, elementList(name));
-}
-
 export function dumpElements(name: SetName): NetlinkMessage {
   return message("GETSETELEM", name.family, elementList(name));
 }

@@ -3,7 +3,7 @@
 
 import { hasErrno } from "../../proto/base/errors.ts";
 import { check, libc } from "../ffi.ts";
-import { ipBytes } from "../../proto/base/ip.ts";
+import { familyOf, ipBytes } from "../../proto/base/ip.ts";
 
 /** File descriptors with their bound ports. The caller must close them. */
 export interface OpenedSockets {
@@ -95,10 +95,6 @@ export function socketArguments({
   const { domain } = OF_FAMILY[family];
   if (typeof protocol === "number") return [domain, STREAM | FLAGS, protocol];
   return [domain, (protocol === "tcp" ? STREAM : DATAGRAM) | FLAGS, protocol === "icmp" ? IPPROTO_ICMP : 0];
-}
-
-export function familyOf(address: string): ClientSocketRequest["family"] {
-  return address.includes(":") ? "v6" : "v4";
 }
 
 export function bindSockets(

@@ -3,6 +3,7 @@
 
 import { release } from "node:os";
 import { errorText, invalid } from "../../proto/base/errors.ts";
+import { isObject } from "../../proto/base/json.ts";
 import type { SeccompAction, SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 import { ACTIONS } from "./actions.ts";
 import { syscallTables } from "./syscalls.ts";
@@ -108,9 +109,7 @@ function objects(from: Fields, key: string): readonly Fields[] {
 }
 
 function fields(value: unknown, what: string): Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value)
-    ? (value as Fields)
-    : failProfile(`${what} must be an object`);
+  return isObject(value) ? value : failProfile(`${what} must be an object`);
 }
 
 function parse(json: string): unknown {

@@ -1,7 +1,6 @@
 // A device of wireguard-go, for kernels without WireGuard. The process runs under tsswarm-supervisor, so that it
 // outlives the daemon and the next daemon finds it.
 
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { connect } from "node:net";
@@ -9,6 +8,7 @@ import { join } from "node:path";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import { findProgram } from "../confine/confine.ts";
 import type { NetworkWorker } from "../network/network.ts";
 import { setMtu } from "../network/rtnetlink-links.ts";
@@ -148,7 +148,7 @@ export class WireguardGo implements Wireguard {
 
 /** The device's first name, which is also its socket's. It differs between the daemons of a host, as in a lab. */
 function hostName(dir: string): string {
-  return `tswg${createHash("sha256").update(dir).digest("hex").slice(0, 11)}`;
+  return `tswg${sha256Hex(dir).slice(0, 11)}`;
 }
 
 function socketOf(dir: string): string {

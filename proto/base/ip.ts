@@ -120,3 +120,7 @@ export function ipText(bytes: Uint8Array): string {
 export function stripPrefixLength(address: string): string {
   return address.split("/", 1)[0] ?? address;
 }
+
+export function familyOf(address: string): "v4" | "v6" {
+  return address.includes(":") ? "v6" : "v4";
+}

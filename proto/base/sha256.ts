@@ -1,4 +1,4 @@
-// SHA-256 for the layers that cannot import node:crypto.
+// SHA-256 in hexadecimal, also for the layers that cannot import node:crypto.
 
 import { createHash } from "node:crypto";
 

@@ -1,5 +1,6 @@
 // Streams a tar archive to LoadImage or ImportImage: a header, then chunks that each fit in a message.
 
+import { inChunks } from "../base/bytes.ts";
 import type { ImageUpload, ImageUploadHeader } from "../gen/local.ts";
 
 export const CHUNK_BYTES = 262_144;
@@ -10,6 +11,5 @@ export async function* imageUpload(
 ): AsyncGenerator<ImageUpload> {
   yield { part: { $case: "header", value: header } };
   for await (const bytes of archive)
-    for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
-      yield { part: { $case: "chunk", value: bytes.subarray(at, at + CHUNK_BYTES) } };
+    for (const chunk of inChunks(bytes, CHUNK_BYTES)) yield { part: { $case: "chunk", value: chunk } };
 }

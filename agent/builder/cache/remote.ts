@@ -3,6 +3,7 @@
 // data is untrusted.
 
 import { defined } from "../../../proto/base/assert.ts";
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { synthesizeManifest } from "../../image/archive/images.ts";
@@ -83,13 +84,8 @@ async function offersOf(job: Job, ref: string, platform: Platform): Promise<read
     { get: ({ digest }) => origin.manifest(digest, signal) },
   );
   if (chosen === undefined) throw invalid("it was created by another builder or for another platform");
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const piece of origin.blob(chosen.config, { from: 0 }, signal)) {
-    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw invalidImage("its config is too large");
-    pieces.push(piece);
-  }
-  const bytes = Buffer.concat(pieces);
+  const bytes = await readAtMost(origin.blob(chosen.config, { from: 0 }, signal), DOCUMENT_BYTES_MAX);
+  if (bytes === undefined) throw invalidImage("its config is too large");
   if (sha256(bytes) !== chosen.config.digest) throw invalidImage("its config does not match its digest");
   const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) =>
     asDockerLayer({ digest, mediaType, sizeBytes }),

@@ -2,6 +2,7 @@
 
 import { collectChunks } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
+import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { CopyThread } from "../copy/thread.ts";
@@ -69,8 +70,8 @@ export async function transferDirectory(dir: DirectoryTransfer, fetching: FetchD
   const { signal, thread } = fetching;
   const id = thread.newId();
   const wanted: number[] = [];
-  for (let at = 0; at < dir.entries.length; at += BATCH_ENTRIES)
-    wanted.push(...(await thread.call("list", [id, dir.entries.slice(at, at + BATCH_ENTRIES)], signal)));
+  for (const batch of inBatches(dir.entries, BATCH_ENTRIES))
+    wanted.push(...(await thread.call("list", [id, batch], signal)));
   await transfer({ id, stream: dir.fetch(wanted), text: TRANSFERRING }, fetching);
   return id;
 }

@@ -1,5 +1,6 @@
 // Splits an instruction into words, without expanding variables.
 
+import { tryParseJson } from "../../../proto/base/json.ts";
 import { syntaxError } from "./errors.ts";
 
 /** A non-breaking space is part of its word. */
@@ -42,13 +43,9 @@ export function* quotedWords(text: string, escape: string): Generator<Word> {
 /** Returns undefined if the text is not a JSON array. */
 export function jsonList(text: string): string[] | undefined {
   if (!text.startsWith("[")) return undefined;
-  let list: unknown[];
-  try {
-    list = JSON.parse(text) as unknown[];
-  } catch {
-    // For example `[ -f x ] && y`, which is a shell command.
-    return undefined;
-  }
+  const list = tryParseJson(text);
+  // For example `[ -f x ] && y`, which is a shell command.
+  if (!Array.isArray(list)) return undefined;
   if (list.every((item) => typeof item === "string")) return list;
   throw syntaxError("when using JSON array syntax, arrays must be comprised of strings only");
 }

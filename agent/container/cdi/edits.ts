@@ -2,6 +2,7 @@
 
 import type { SpecHook, SpecMount } from "../../../native/index.ts";
 import { invalid } from "../../../proto/base/errors.ts";
+import { isObject } from "../../../proto/base/json.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -118,6 +119,6 @@ export function objects(from: Fields, key: string): readonly Fields[] {
 }
 
 export function objectOf(value: unknown, what: string): Fields {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalid(`${what} must be an object`);
-  return value as Fields;
+  if (!isObject(value)) throw invalid(`${what} must be an object`);
+  return value;
 }

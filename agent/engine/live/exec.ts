@@ -2,8 +2,8 @@
 
 import { PassThrough, Readable } from "node:stream";
 import type { Container, ExecSession } from "../../../native/index.ts";
-import { errorText, invalid } from "../../../proto/base/errors.ts";
-import { conflict, execFailureCode } from "../errors.ts";
+import { errorText, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { execFailureCode } from "../errors.ts";
 import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
 
 /** The exit code of a command that died with its container. */
@@ -47,7 +47,9 @@ export class Exec implements EngineExec {
   async start(options: Parameters<EngineExec["start"]>[0], signal: AbortSignal): Promise<Attachment> {
     const { config, id, publish } = this.#options;
     if (this.#isStarted)
-      throw conflict(`exec command ${id} ${this.#exitCode === undefined ? "is already running" : "has already run"}`);
+      throw preconditionError(
+        `exec command ${id} ${this.#exitCode === undefined ? "is already running" : "has already run"}`,
+      );
     const container = this.#options.container();
     this.#isStarted = true;
     publish(`exec_start: ${config.args.join(" ")}`, { execID: id });

@@ -6,8 +6,9 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Container } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
-import { conflict, logFailure } from "../errors.ts";
+import { logFailure } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 
 /** Exists in the container's directory for the whole duration of the daemon's own pause. */
@@ -42,10 +43,10 @@ export class Freezer {
     const container = this.#container;
     const { signal } = this.#deps;
     return this.#turn.run(async () => {
-      if (this.isPaused) throw conflict(`container ${container.id} is already paused`);
+      if (this.isPaused) throw preconditionError(`container ${container.id} is already paused`);
       this.#mark(by);
       if (this.#isKilled || !(await unlessExited(container, () => container.pause(signal))))
-        throw conflict(`container ${container.id} is not running`);
+        throw preconditionError(`container ${container.id} is not running`);
       this.#pausedBy = by;
       if (by === "user") return;
       if (signal.aborted) this.#thawNow();

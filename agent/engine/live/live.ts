@@ -3,12 +3,12 @@
 
 import { type Container, type LogLineRecord, readLogs } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
-import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { CLEANUP_TIMEOUT_MS } from "../../container/unit.ts";
-import { conflict, noSuchContainer } from "../errors.ts";
+import { noSuchContainer } from "../errors.ts";
 import { type EngineDeps, longId } from "../deps.ts";
 import type {
   Attachment,
@@ -198,7 +198,7 @@ export class LiveContainer {
   }
 
   async unpause(): Promise<void> {
-    if (!this.#isPaused) throw conflict(`Container ${this.#view().id} is not paused`);
+    if (!this.#isPaused) throw preconditionError(`Container ${this.#view().id} is not paused`);
     await this.thaw();
     this.publish("unpause");
   }
@@ -213,7 +213,7 @@ export class LiveContainer {
     if (this.#isRemoved) throw noSuchContainer(id);
     // A task container never runs again.
     if (owner === "task") this.need();
-    if (this.#isPaused) throw conflict(`container ${id} is paused, unpause the container before attach`);
+    if (this.#isPaused) throw preconditionError(`container ${id} is paused, unpause the container before attach`);
     const stdin = wanted.stdin && config.options.openStdin;
     const endsInput = stdin && config.options.stdinOnce && !config.container.tty;
     const attached: Attached = new Attached({ stdin, endsInput, onClose: () => void this.#early.delete(attached) });
@@ -230,7 +230,7 @@ export class LiveContainer {
 
   logs(options: LogsOptions, signal: AbortSignal): AsyncIterable<LogLineRecord> {
     const path = this.#view().logPath;
-    if (path === "") throw conflict("configured logging driver does not support reading");
+    if (path === "") throw preconditionError("configured logging driver does not support reading");
     const run = this.#running;
     const follow = options.follow && run !== undefined;
     return readLogs({ ...options, path, follow, clock: this.#deps.clock, ended: () => this.#running !== run }, signal);
@@ -238,7 +238,8 @@ export class LiveContainer {
 
   createExec(config: ExecConfig): EngineExec {
     const container = (): Container => {
-      if (this.#isPaused) throw conflict(`Container ${this.#view().id} is paused, unpause the container before exec`);
+      if (this.#isPaused)
+        throw preconditionError(`Container ${this.#view().id} is paused, unpause the container before exec`);
       return this.need();
     };
     const containerId = container().id;
@@ -256,8 +257,8 @@ export class LiveContainer {
     if (this.#running !== undefined) return this.#running;
     const { id, state } = this.#view();
     if (state.status === "restarting")
-      throw conflict(`Container ${id} is restarting, wait until the container is running`);
-    throw conflict(`container ${id} is not running`);
+      throw preconditionError(`Container ${id} is restarting, wait until the container is running`);
+    throw preconditionError(`container ${id} is not running`);
   }
 
   get #isPaused(): boolean {

@@ -1,8 +1,8 @@
 // The lifecycle of a standalone container: start, stop and removal on request, and restart or auto-removal after an
 // exit. A stop waits for the exit without holding the container's lock, so that a kill can overtake it.
 
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { ContainerUnit } from "../../container/unit.ts";
-import { conflict } from "../errors.ts";
 import { SIGKILL, SIGTERM } from "../live/live.ts";
 import type { StopOptions, TerminalSize } from "../types.ts";
 import { destroy } from "./destroy.ts";
@@ -45,12 +45,13 @@ export class Lifecycle {
   start(size: TerminalSize | undefined): Promise<boolean> {
     const { kept } = this;
     return kept.inTurn(async () => {
-      if (kept.live.status === "paused") throw conflict("cannot start a paused container, try unpause instead");
+      if (kept.live.status === "paused")
+        throw preconditionError("cannot start a paused container, try unpause instead");
       if (this.#isRemoving || kept.phase === "dead")
-        throw conflict("container is marked for removal and cannot be started");
+        throw preconditionError("container is marked for removal and cannot be started");
       if (this.#isActive()) return false;
       if (kept.deps.shutdown.aborted)
-        throw conflict("this node is shutting down; restart tsswarmd to run containers again");
+        throw preconditionError("this node is shutting down; restart tsswarmd to run containers again");
       this.#delayMs = 0;
       kept.note({ restarts: 0 });
       try {
@@ -133,13 +134,13 @@ export class Lifecycle {
 
   #beginRemoval(force: boolean): void {
     const { name, state } = this.kept.view();
-    if (this.#isRemoving) throw conflict(`removal of container ${name} is already in progress`);
+    if (this.#isRemoving) throw preconditionError(`removal of container ${name} is already in progress`);
     if (this.#isActive() && !force) {
       const fix =
         state.status === "paused"
           ? " and must be unpaused first"
           : ": stop the container before removing or force remove";
-      throw conflict(`cannot remove container "${name}": container is ${state.status}${fix}`);
+      throw preconditionError(`cannot remove container "${name}": container is ${state.status}${fix}`);
     }
     this.#isRemoving = true;
   }

@@ -1,7 +1,7 @@
 // Modifies a running or stopped standalone container: its name, limits, restart policy and networks. Each change holds
 // the container's lock, and is applied to the kernel before it is stored.
 
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { prepareContainer } from "../../container/create.ts";
@@ -9,7 +9,6 @@ import { changedResources, withStrictPids } from "../../container/spec/limits.ts
 import type { Reservation } from "../../network/request.ts";
 import { checkCpus, peerOf } from "../config.ts";
 import { checkName } from "../container-index.ts";
-import { conflict } from "../errors.ts";
 import { unlessExited } from "../live/freezer.ts";
 import type { NormalizedConfig } from "../types.ts";
 import type { StandaloneContainer } from "./container.ts";
@@ -36,7 +35,7 @@ export async function update(
 ): Promise<void> {
   const after = { ...container.stored, config: { ...container.stored.config, description, limits, options, restart } };
   if (after.config.autoRemove && hasRestartPolicy(after))
-    throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
+    throw preconditionError("Restart policy cannot be updated because AutoRemove is enabled for the container");
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
   const changed = changedResources({ before: container.stored.config, after: after.config });
   const resources = withStrictPids(changed, container.deps.strict);
@@ -59,7 +58,7 @@ export async function connect(container: StandaloneContainer, attachment: Networ
   const others = attachments.filter(({ network }) => stored.networkNames[network] !== name);
   if (others.length < attachments.length && live.running !== undefined)
     throw driver === OVERLAY_DRIVER
-      ? conflict(`${stored.name} is already attached to network ${name}`)
+      ? preconditionError(`${stored.name} is already attached to network ${name}`)
       : new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
   await rewriteFiles(
     container,
@@ -74,7 +73,7 @@ export async function disconnect(container: StandaloneContainer, ref: string): P
   const name = deps.network.nameOf(ref) ?? ref;
   const { networks } = container.view();
   const left = networks.find((each) => each.networkId === ref) ?? networks.find((each) => each.name === name);
-  if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
+  if (left === undefined) throw preconditionError(`container ${stored.id} is not connected to network ${name}`);
   const attachments = stored.config.places.filter(({ network }) => network !== left.networkId);
   await rewriteFiles(
     container,

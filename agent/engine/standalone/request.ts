@@ -1,10 +1,10 @@
 // Builds the ContainerRequest for a standalone container. Joined containers are resolved here, because their PIDs are
 // known only at start time.
 
+import { preconditionError } from "../../../proto/base/errors.ts";
 import type { ContainerRequest, JoinedContainer } from "../../container/request.ts";
 import type { NetworkRequest } from "../../network/request.ts";
 import { peerOf } from "../config.ts";
-import { conflict } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 import { type Stored, isPersistent } from "./records.ts";
 
@@ -41,5 +41,5 @@ function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefi
   if (ref === undefined) return undefined;
   const { dir, idMap, name, state } = directory.find(ref).view();
   if (state.pid !== 0) return { pid: state.pid, dir, idMap };
-  throw conflict(`cannot join a namespace of a non running container: container ${name} is ${state.status}`);
+  throw preconditionError(`cannot join a namespace of a non running container: container ${name} is ${state.status}`);
 }

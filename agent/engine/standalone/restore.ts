@@ -3,9 +3,9 @@
 
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { hasRecord } from "../../container/record.ts";
-import { conflict, logFailure } from "../errors.ts";
+import { logFailure } from "../errors.ts";
 import type { EngineDeps } from "../deps.ts";
 import { removeInBackground } from "./destroy.ts";
 import { countImages } from "./images.ts";
@@ -40,7 +40,7 @@ async function readAll(deps: EngineDeps): Promise<readonly Records[]> {
       const records = readRecords(dir);
       if (records?.stored.id === id) all.push(records);
       else if (isWorthKeeping(dir))
-        throw conflict(`its record is corrupt; its files remain in ${dir} until you delete that directory`);
+        throw preconditionError(`its record is corrupt; its files remain in ${dir} until you delete that directory`);
       else removeInBackground(deps, dir);
     } catch (error) {
       logFailure(deps, { id, what: "restore a container" })(error);

@@ -106,9 +106,7 @@ export class Archive {
     if (part.length > DOCUMENT_BYTES_MAX) {
       throw invalidImage(`${name} in the archive is larger than ${DOCUMENT_BYTES_MAX} bytes`);
     }
-    const pieces: Uint8Array[] = [];
-    for await (const piece of this.stream(part)) pieces.push(piece);
-    return Buffer.concat(pieces);
+    return Buffer.concat(await Array.fromAsync(this.stream(part)));
   }
 
   async *stream(part: ArchivePart): AsyncGenerator<Uint8Array> {

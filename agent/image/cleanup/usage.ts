@@ -1,5 +1,6 @@
 // Computes the disk usage of images: their unpacked layers and original blobs, some of which are shared. Pure.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import { contentOf } from "../store/image-metadata.ts";
 import type { Images, StoredImage } from "../store/image-index.ts";
 import type { StoreUsage } from "../store/api.ts";
@@ -44,10 +45,4 @@ function partsOfImage(image: StoredImage, sizes: Sizes): ReadonlyMap<string, num
   const layers = image.layers.map((chainId) => [`layer ${chainId}`, sizes.layerBytes(chainId)] as const);
   const content = image.roots.flatMap(contentOf).map(({ digest }) => [digest, sizes.contentBytes(digest)] as const);
   return new Map([...layers, ...content]);
-}
-
-function sum(numbers: Iterable<number>): number {
-  let total = 0;
-  for (const number of numbers) total += number;
-  return total;
 }

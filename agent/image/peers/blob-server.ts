@@ -2,6 +2,7 @@
 // who may read an image, and this node limits how many it serves at once.
 
 import { childSignal } from "../../../proto/base/abort.ts";
+import { inChunks } from "../../../proto/base/bytes.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { BlobChunk, type BlobsService, type ReadBlobRequest } from "../../../proto/gen/blobs.ts";
@@ -193,6 +194,5 @@ async function* manifestChunks(
 }
 
 function* split(bytes: Uint8Array): Generator<BlobChunk, void, undefined> {
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES_MAX)
-    yield { data: bytes.subarray(at, at + CHUNK_BYTES_MAX), mediaType: "" };
+  for (const chunk of inChunks(bytes, CHUNK_BYTES_MAX)) yield { data: chunk, mediaType: "" };
 }

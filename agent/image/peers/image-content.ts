@@ -1,10 +1,8 @@
 // Determines whether a digest belongs to an image, using the manifests on this node. Permission to read an image covers
 // this content and nothing else.
 
+import { objectOrEmpty, tryParseJson } from "../../../proto/base/json.ts";
 import type { ManifestBytes } from "../content.ts";
-
-/** Rejects with NotFound if the manifest is not stored yet. */
-export type ManifestReader = (digest: string) => Promise<ManifestBytes>;
 
 export type ContentKind = "manifest" | "blob";
 
@@ -52,13 +50,7 @@ export async function contentKindOf(
 
 /** The manifest was validated when the image was ingested, so it is only scanned here. */
 function documentOf({ bytes }: ManifestBytes): Document {
-  try {
-    const document: unknown = JSON.parse(Buffer.from(bytes).toString("utf8"));
-    return typeof document === "object" && document !== null ? document : {};
-  } catch (error) {
-    if (error instanceof SyntaxError) return {};
-    throw error;
-  }
+  return objectOrEmpty(tryParseJson(Buffer.from(bytes).toString("utf8")));
 }
 
 function digestsOf(references: readonly (Reference | undefined)[]): readonly string[] {

@@ -1,8 +1,8 @@
 // Presents other nodes as one origin of an image. An interrupted transfer resumes from the next node. When no node is
 // left, the leader is queried for more. If it knows none, the caller moves on to its next origin.
 
-import { createHash } from "node:crypto";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { BlobChunk, ImageSource } from "../../../proto/gen/blobs.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
 import { type BlobReaderOptions, readPeerBlob } from "./read-blob.ts";
@@ -58,7 +58,7 @@ export class PeerOrigin implements Origin {
         if (length > MANIFEST_BYTES_MAX) break;
       }
       const bytes = Buffer.concat(chunks);
-      if (`sha256:${createHash("sha256").update(bytes).digest("hex")}` === digest) return { mediaType, bytes };
+      if (`sha256:${sha256Hex(bytes)}` === digest) return { mediaType, bytes };
       this.#failed.add(from);
     }
   }

@@ -2,6 +2,7 @@
 // where to get an image and who may read one. If the leader is unreachable or too old, nodes work without peers.
 
 import { abortable, aborted, withDeadline } from "../../../proto/base/abort.ts";
+import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -183,8 +184,8 @@ export class TrackerClient {
     await withDeadline(wait, (until) => abortable(this.#session.promise, until));
     const client = this.#client ?? this.#leader();
     const needs: NeededImage[] = [];
-    for (let at = 0; at < images.length; at += IMAGES_MAX) {
-      const request = { images: images.slice(at, at + IMAGES_MAX) };
+    for (const batch of inBatches(images, IMAGES_MAX)) {
+      const request = { images: batch };
       needs.push(...(await client.needed(request, { signal, timeoutMs: REPLY_TIMEOUT_MS })).needs);
     }
     return needs;

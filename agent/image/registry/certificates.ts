@@ -6,7 +6,7 @@ import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
-import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 
 export interface TlsSettings {
@@ -93,7 +93,7 @@ export class Certificates {
   async #read(host: string): Promise<CertificateDirectory> {
     const directory = join(this.#dir, host);
     const names = await readdir(directory).catch((error: unknown): string[] => {
-      if (isMissing(error)) return [];
+      if (hasErrno(error, "ENOENT", "ENOTDIR")) return [];
       throw unreadable(directory, error);
     });
     const read = (name: string): Promise<string> =>
@@ -125,14 +125,10 @@ export async function systemAuthorities(): Promise<string> {
     try {
       return await readFile(file, "utf8");
     } catch (error) {
-      if (!isMissing(error)) throw unreadable(file, error);
+      if (!hasErrno(error, "ENOENT", "ENOTDIR")) throw unreadable(file, error);
     }
   }
   return rootCertificates.join("\n");
-}
-
-function isMissing(error: unknown): boolean {
-  return error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR");
 }
 
 function unreadable(path: string, error: unknown): SwarmError {

@@ -3,6 +3,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { truncate } from "../../../proto/base/text.ts";
+import { objectOrEmpty, tryParseJson } from "../../../proto/base/json.ts";
 import { parseChallenges } from "./challenge.ts";
 
 export interface RegistryErrorOptions {
@@ -89,18 +90,12 @@ interface NamedError {
 }
 
 function errorsIn(body: Buffer): readonly NamedError[] {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(body.toString());
-  } catch {
-    // Not every error response is JSON. Its text is then shown as it is.
-    return [];
-  }
-  const { errors, details, message } = objectOf(parsed);
+  // Not every error response is JSON. Its text is then shown as it is.
+  const { errors, details, message } = objectOrEmpty(tryParseJson(body.toString()));
   if (Array.isArray(errors)) {
     return errors.slice(0, 100).map((each: unknown) => {
-      const error = objectOf(each);
-      const { digest } = objectOf(error["detail"]);
+      const error = objectOrEmpty(each);
+      const { digest } = objectOrEmpty(error["detail"]);
       return {
         code: textOf(error["code"]),
         message: textOf(error["message"]),
@@ -111,10 +106,6 @@ function errorsIn(body: Buffer): readonly NamedError[] {
   // The error format of token servers.
   const text = textOf(details) || textOf(message);
   return text === "" ? [] : [{ code: "", message: text, digest: undefined }];
-}
-
-function objectOf(value: unknown): Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 }
 
 function textOf(value: unknown): string {

@@ -1,6 +1,7 @@
 // An HTTP response: its status and headers, and a body that can be streamed, buffered up to a limit, or discarded.
 
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 import { connectionError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
@@ -65,14 +66,8 @@ export class HttpResponse {
 
   /** Reads an entire JSON body. Throws RegistryError if it is longer than `max` or has too many values. */
   async bytes(max: number): Promise<Buffer> {
-    const pieces: Uint8Array[] = [];
-    let size = 0;
-    for await (const piece of this.body()) {
-      size += piece.length;
-      if (size > max) throw this.#exceeds(`${max} bytes`);
-      pieces.push(piece);
-    }
-    const bytes = Buffer.concat(pieces);
+    const bytes = await readAtMost(this.body(), max);
+    if (bytes === undefined) throw this.#exceeds(`${max} bytes`);
     if (hasTooManyValues(bytes.toString("latin1"))) throw this.#exceeds(`${VALUES_MAX} values`);
     return bytes;
   }

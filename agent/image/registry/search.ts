@@ -1,5 +1,6 @@
 // Searches for repositories by part of their name, using Docker Hub's search API or another registry's catalog.
 
+import { objectOrEmpty } from "../../../proto/base/json.ts";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
@@ -40,7 +41,7 @@ export async function searchHub(
   const { results } = await objectOf(answer);
   if (!Array.isArray(results)) return [];
   return results.slice(0, FOUND_MAX).map((each: unknown) => {
-    const found = (typeof each === "object" && each !== null ? each : {}) as Readonly<Record<string, unknown>>;
+    const found = objectOrEmpty(each);
     const text = (value: unknown): string => (typeof value === "string" ? value : "");
     const stars = Number(found["star_count"] ?? 0);
     return {

@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { abortable } from "../../../proto/base/abort.ts";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
+import { objectOrEmpty, tryParseJson } from "../../../proto/base/json.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { REDIRECTS_MAX, isRedirect, locationOf, tooManyRedirects } from "./redirects.ts";
 import type { HttpResponse } from "./response.ts";
@@ -180,7 +181,7 @@ export class Tokens {
     const { status, headers } = answer;
     const body = await answer.bytes(RESPONSE_BYTES_MAX);
     if (status !== 200) throw errorOfResponse({ status, headers, body }, this.#clock.now());
-    const given = parsed(body);
+    const given = objectOrEmpty(tryParseJson(body.toString()));
     const token = given["token"] || given["access_token"];
     if (typeof token !== "string" || /[^\x21-\x7e]/.test(token)) {
       const message = `${answer.url.host} responded without a token`;
@@ -202,16 +203,6 @@ async function tokenServer(realm: string, { login, registry, routeTo }: TokenReq
   const isListed = async (server: URL): Promise<boolean> => (route = await routeTo(server)).isListed;
   const url = await checkRealm(realm, { registry, hasCredentials: login !== undefined, isListed });
   return { ...(route ?? (await routeTo(url))), url };
-}
-
-function parsed(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(body.toString());
-    return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
-  } catch {
-    // The caller reports the missing token.
-    return {};
-  }
 }
 
 function basic(username: string, secret: string): string | undefined {

@@ -2,6 +2,7 @@
 // that merely names the digest of a private image, or lists it in an index, must not count: each document down to the
 // config is downloaded and hashed. Only the config reveals the digests that identify the unpacked layers.
 
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import type { Platform } from "../../../proto/gen/specs.ts";
 import { chooseImage } from "../choose-image.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
@@ -43,14 +44,9 @@ export async function verifyServed(
 }
 
 async function read(registry: Verification["registry"], config: Descriptor, signal: AbortSignal): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  let length = 0;
-  for await (const piece of registry.blob(config, { from: 0 }, signal)) {
-    length += piece.length;
-    if (length > DOCUMENT_BYTES_MAX) throw invalidImage(`its config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
+  const bytes = await readAtMost(registry.blob(config, { from: 0 }, signal), DOCUMENT_BYTES_MAX);
+  if (bytes === undefined) throw invalidImage(`its config is larger than ${DOCUMENT_BYTES_MAX} bytes`);
+  return bytes;
 }
 
 function checkDigest(bytes: Uint8Array, digest: string): void {

@@ -7,8 +7,9 @@ import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { CHUNK_BYTES } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { SwarmError, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Descriptor } from "../content.ts";
 import { digestHex, isSha256 } from "../image-config.ts";
@@ -227,11 +228,8 @@ export class ContentStore {
   async #open(digest: string): Promise<Awaited<ReturnType<typeof open>>> {
     // The blob may move from one directory to the other in the meantime.
     for (const path of [this.path(digest), this.#keptPath(digest)]) {
-      try {
-        return await open(path, "r");
-      } catch (error) {
-        if (!hasErrno(error, "ENOENT")) throw error;
-      }
+      const file = await open(path, "r").catch(unlessMissing);
+      if (file !== undefined) return file;
     }
     throw missingContent(digest);
   }

@@ -167,7 +167,5 @@ async function checkSpace(dir: string, neededBytes: number): Promise<void> {
 }
 
 export async function bytesOf(content: ContentStore, digest: string, signal: AbortSignal): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
-  for await (const piece of content.read(digest, { from: 0 }, signal)) pieces.push(piece);
-  return Buffer.concat(pieces);
+  return Buffer.concat(await Array.fromAsync(content.read(digest, { from: 0 }, signal)));
 }

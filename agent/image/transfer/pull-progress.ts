@@ -1,5 +1,6 @@
 // Sums per-layer progress lines into the overall progress of a pull.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 
 export interface ByteProgress {
@@ -20,8 +21,4 @@ export class PullProgress {
     const all = [...this.#layers.values()];
     return { done: sum(all.map(({ done }) => done)), total: sum(all.map(({ total }) => total)) };
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((whole, part) => whole + part, 0);
 }

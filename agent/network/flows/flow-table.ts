@@ -2,6 +2,7 @@
 // so callers change the rules first.
 
 import { type NetworkWorker, conntrack, rtnetlink } from "../../../native/index.ts";
+import { inBatches } from "../../../proto/base/arrays.ts";
 import { errorText, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { type ContainerPort, FLOW_PROTOCOLS, protocolOf, stalePortFlows } from "./port-flows.ts";
@@ -31,9 +32,9 @@ export async function deleteFlows(
   const known = lists.flatMap(conntrack.connectionsOf).filter(({ original }) => protocols.includes(original.protocol));
   if (known.length === 0) return;
   const deletions = choose(known, await ownAddresses(worker)).map(conntrack.deleteConnection);
-  for (let at = 0; at < deletions.length; at += DELETIONS_MAX) {
+  for (const batch of inBatches(deletions, DELETIONS_MAX)) {
     try {
-      await worker.run([{ protocol: "nftables", messages: deletions.slice(at, at + DELETIONS_MAX) }]);
+      await worker.run([{ protocol: "nftables", messages: batch }]);
     } catch (error) {
       // An entry has expired meanwhile. The kernel still deletes the others.
       if (!hasErrno(error, "ENOENT")) throw error;

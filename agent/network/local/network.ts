@@ -1,6 +1,6 @@
 // Defines a local network: its stored form, the three predefined networks and the driver options. Pure.
 
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, HOST_DRIVER, MTU_OPTION, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -60,7 +60,7 @@ export function isOff(value: string | undefined): boolean {
 
 /** Returns a deterministic ID of 64 hex digits. */
 export function idOf(...words: readonly string[]): string {
-  return createHash("sha256").update(words.join(" ")).digest("hex");
+  return sha256Hex(words.join(" "));
 }
 
 function predefined(spec: { readonly name: string; readonly driver: string }): LocalNetwork {

@@ -10,7 +10,7 @@ import {
   nftablesSets,
   statements,
 } from "../../../native/index.ts";
-import { ipBytes } from "../../../proto/base/ip.ts";
+import { familyOf, ipBytes } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { protocolName } from "../../../proto/model/network/port.ts";
 import {
@@ -150,8 +150,4 @@ export function portMappingMessages(action: "add" | "delete", mappings: readonly
       messages.push(...(action === "add" ? nftablesSets.addElements(name, part) : nftablesSets.deleteKeys(name, keys)));
     }
   return messages;
-}
-
-function familyOf(address: string): Family {
-  return address.includes(":") ? "v6" : "v4";
 }

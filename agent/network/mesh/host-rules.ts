@@ -2,9 +2,9 @@
 // are not routable from other nodes, and accept VXLAN packets only from cluster nodes. Each published port has its own
 // chain, and everything else is static. Pure.
 
-import { createHash } from "node:crypto";
 import { expressions, interfaceName, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { DATA_PATH_CHAINS, type DataPathOptions, dataPathRules } from "./data-path-rules.ts";
 import { MESH } from "./constants.ts";
@@ -370,5 +370,5 @@ export function familiesOf(plan: MeshPlan): readonly (keyof AddressPair)[] {
 }
 
 function digest(parts: readonly Uint8Array[]): string {
-  return createHash("sha256").update(Buffer.concat(parts)).digest("hex").slice(0, 16);
+  return sha256Hex(Buffer.concat(parts)).slice(0, 16);
 }

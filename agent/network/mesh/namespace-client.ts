@@ -2,6 +2,7 @@
 // tolerate existing or missing objects.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
+import { inBatches } from "../../../proto/base/arrays.ts";
 import { hasErrno } from "../../../proto/base/errors.ts";
 import type { Message } from "../rule-helpers.ts";
 
@@ -56,10 +57,8 @@ export class NamespaceClient {
   }
 
   async route(where: NamespaceRef, messages: readonly Message[]): Promise<void> {
-    for (let at = 0; at < messages.length; at += MESSAGES_MAX) {
-      const part = messages.slice(at, at + MESSAGES_MAX);
+    for (const part of inBatches(messages, MESSAGES_MAX))
       await this.#worker.run([{ protocol: "route", ...this.#locate(where), messages: part }]);
-    }
   }
 
   /** Sends each message separately and ignores "already exists" errors. */

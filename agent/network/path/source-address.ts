@@ -2,13 +2,13 @@
 // its interface is gone. In the second case sending must fail, because the interface may be a VPN's, and the default
 // route would carry the packets in clear text. An address that an interface ever had is therefore recorded.
 
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { unlessMissing } from "../../../proto/base/disk.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import { type Uplink, canonicalAddress, findUplink } from "./uplink.ts";
 
 /** One line: the node ID and the address. It does not apply to another address, or after the node has rejoined. */
@@ -68,7 +68,7 @@ export class SourceAddress {
   }
 
   async #read(): Promise<string> {
-    return (await readFile(join(this.#options.dir, FILE), "utf8").catch(unlessMissing)) ?? "";
+    return (await readTextIfExists(join(this.#options.dir, FILE))) ?? "";
   }
 
   async #save(line: string): Promise<void> {

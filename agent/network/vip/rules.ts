@@ -1,9 +1,9 @@
 // Builds the nftables rules in a container's namespace that load-balance a service's virtual IP across its tasks, with
 // one round-robin chain per address. Traffic to a removed task, or to a service without tasks, is rejected. Pure.
 
-import { createHash } from "node:crypto";
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
-import { ipBytes } from "../../../proto/base/ip.ts";
+import { familyOf, ipBytes } from "../../../proto/base/ip.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import type { AddressTarget } from "../direct/address-directory.ts";
 import { rotated } from "../mesh/plan.ts";
@@ -227,15 +227,11 @@ function isRejected(meaning: AddressTarget | undefined): boolean {
 }
 
 function roundRobinComment(backends: readonly string[]): string {
-  const digest = createHash("sha256").update(backends.join()).digest("hex").slice(0, 16);
+  const digest = sha256Hex(backends.join()).slice(0, 16);
   return `${backends.length} tasks by turns, ${digest}`;
 }
 
 /** Names the chain of a virtual IP. */
 export function chainOf(address: string): string {
   return `s-${ipBytes(address).toString("hex")}`;
-}
-
-function familyOf(address: string): Family {
-  return address.includes(":") ? "v6" : "v4";
 }

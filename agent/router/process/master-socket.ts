@@ -2,6 +2,7 @@
 
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 
 export const MASTER_SOCKET = "master.sock";
@@ -45,15 +46,10 @@ async function exchange(
   signal.addEventListener("abort", abort, { once: true });
   try {
     socket.end(`${line}\n`);
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > RESPONSE_BYTES_MAX)
-        throw new SwarmError("ResourceExhausted", `HAProxy's response is larger than ${RESPONSE_BYTES_MAX} bytes`);
-      chunks.push(chunk);
-    }
-    return Buffer.concat(chunks).toString("utf8");
+    const bytes = await readAtMost(socket, RESPONSE_BYTES_MAX);
+    if (bytes === undefined)
+      throw new SwarmError("ResourceExhausted", `HAProxy's response is larger than ${RESPONSE_BYTES_MAX} bytes`);
+    return bytes.toString("utf8");
   } finally {
     signal.removeEventListener("abort", abort);
   }

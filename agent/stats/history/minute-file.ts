@@ -5,7 +5,7 @@ import { constants } from "node:fs";
 import { mkdir, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { Figures } from "../../../proto/gen/figures.ts";
 import { MINUTE_MS, busiestServices } from "../../../proto/model/monitoring/stats.ts";
 
@@ -45,9 +45,7 @@ export class MinuteFile {
     { sinceMs, untilMs }: Readonly<Record<"sinceMs" | "untilMs", number>>,
     signal: AbortSignal,
   ): AsyncGenerator<Figures, void, undefined> {
-    const file = await open(this.path).catch((error: unknown) => {
-      if (diskErrorCode(error) !== "ENOENT") throw error;
-    });
+    const file = await open(this.path).catch(unlessMissing);
     if (file === undefined) return;
     try {
       const bytes = Buffer.alloc(SLOTS_A_READ * SLOT_BYTES);

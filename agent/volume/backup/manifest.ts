@@ -1,6 +1,7 @@
 // The layout of a volume's backup: its files in /volume, and what is needed to recreate the volume in /volume.json.
 
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isStringRecord } from "../../../proto/base/json.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { SIZED_OPTIONS, sizedOptions } from "../../../proto/model/volume/sized.ts";
@@ -21,7 +22,7 @@ export interface Manifest extends VolumeTemplate {
 export function parseManifest(text: string): Manifest {
   const { allocatedBytes, labels, name, options } = objectIn(text);
   const isCount = typeof allocatedBytes === "number" && Number.isSafeInteger(allocatedBytes) && allocatedBytes >= 0;
-  if (typeof name !== "string" || !isCount || !isStrings(labels) || !isStrings(options)) throw damaged();
+  if (typeof name !== "string" || !isCount || !isStringRecord(labels) || !isStringRecord(options)) throw damaged();
   return { name, labels, options: onlySized(options), allocatedBytes };
 }
 
@@ -51,11 +52,6 @@ function objectIn(text: string): Readonly<Record<string, unknown>> {
   } catch {
     throw damaged();
   }
-}
-
-function isStrings(value: unknown): value is Strings {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  return Object.values(value).every((each) => typeof each === "string");
 }
 
 export function damaged(): SwarmError {

@@ -142,10 +142,6 @@ function allocate(file: string, { name, sizeBytes }: Allocation, signal: AbortSi
 }
 
 async function syncFile(file: string): Promise<void> {
-  const handle = await open(file, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(file, "r");
+  await handle.sync();
 }

@@ -4,7 +4,7 @@
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree } from "../../../native/index.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { run } from "./commands.ts";
 
@@ -29,13 +29,8 @@ export function dataIn(dir: string): string {
 
 /** Does not follow a symlink. */
 export async function hasSubvolume(dir: string): Promise<boolean> {
-  try {
-    const found = await lstat(dataIn(dir));
-    return found.isDirectory() && found.ino === ROOT_INODE;
-  } catch (error) {
-    if (diskErrorCode(error) === "ENOENT") return false;
-    throw error;
-  }
+  const found = await lstat(dataIn(dir)).catch(unlessMissing);
+  return found !== undefined && found.isDirectory() && found.ino === ROOT_INODE;
 }
 
 export async function inspectSubvolume(dir: string, signal: AbortSignal): Promise<SubvolumeInfo> {

@@ -5,6 +5,7 @@ import type { Duplex, Writable } from "node:stream";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { isStringRecord } from "../../../proto/base/json.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../record.ts";
 import { UUID } from "./subvolumes.ts";
@@ -71,7 +72,7 @@ export class Wire {
 
   async hello(signal: AbortSignal): Promise<Hello> {
     const { isReplicated, labels, lineage, options, usedBytes } = await this.#message(signal);
-    if (!isTexts(labels) || !isTexts(options) || sizedOptions(options) === undefined) throw malformed();
+    if (!isStringRecord(labels) || !isStringRecord(options) || sizedOptions(options) === undefined) throw malformed();
     if (typeof lineage !== "string" || typeof usedBytes !== "number") throw malformed();
     if (usedBytes < 0 || usedBytes > CAPACITY_BYTES_MAX) throw malformed();
     // It would hide the copy from the cluster, and let a prune remove it.
@@ -126,11 +127,6 @@ export function written(stream: Writable, bytes: Buffer): Promise<void> {
 
 function isUuid(value: unknown): value is string {
   return typeof value === "string" && UUID.test(value);
-}
-
-function isTexts(value: unknown): value is Texts {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  return Object.values(value).every((each) => typeof each === "string");
 }
 
 function malformed(): SwarmError {

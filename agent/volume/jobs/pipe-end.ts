@@ -3,6 +3,7 @@
 
 import { Duplex } from "node:stream";
 import { collectChunks } from "../../../native/index.ts";
+import { inChunks } from "../../../proto/base/bytes.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { PipeFrame } from "../../../proto/rpc/volume-pipe.ts";
@@ -34,8 +35,7 @@ export class PipeEnd {
       read: () => this.#readable.raise(),
       write: (chunk: Buffer, _encoding, done) => {
         if (!this.#isDiscarding) {
-          for (let at = 0; at < chunk.length; at += FRAME_BYTES)
-            this.#unsent.push(chunk.subarray(at, at + FRAME_BYTES));
+          for (const part of inChunks(chunk, FRAME_BYTES)) this.#unsent.push(part);
           const wasEmpty = this.#unsentBytes === 0;
           this.#unsentBytes += chunk.length;
           if (wasEmpty || this.#unsentBytes >= FRAME_BYTES) this.#written.raise();

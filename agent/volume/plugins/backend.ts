@@ -1,13 +1,13 @@
 // Volumes that a plugin stores. As in Docker, each container has its own mount ID and binds the plugin's directory.
 // The ID is stored in <volume>/mounts/ from before Mount until after Unmount, so that a later daemon can still unmount.
 
-import { mkdir, readdir, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { abortable } from "../../../proto/base/abort.ts";
-import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText, isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import { namesIn } from "../../../proto/base/optional-files.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import { exists } from "../content.ts";
 import type { StoredVolume, VolumeBackend } from "../types.ts";
@@ -167,12 +167,7 @@ export class PluginBackend implements VolumeBackend {
 }
 
 async function idsOf({ path }: StoredVolume): Promise<readonly string[]> {
-  try {
-    return (await readdir(join(path, MOUNTS))).filter((id) => !id.startsWith("."));
-  } catch (error) {
-    if (diskErrorCode(error) === "ENOENT") return [];
-    throw error;
-  }
+  return (await namesIn(join(path, MOUNTS))).filter((id) => !id.startsWith("."));
 }
 
 function mountpointOf({ record: { driver = "", name } }: StoredVolume, { Mountpoint: dir }: PluginReply): string {

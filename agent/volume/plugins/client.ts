@@ -2,7 +2,9 @@
 
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { isObject, tryParseJson } from "../../../proto/base/json.ts";
 
 const MEDIA_TYPE = "application/vnd.docker.plugins.v1.2+json";
 /** Enough for a list of 10,000 volumes. */
@@ -53,24 +55,15 @@ async function post(
   sent.on("error", () => undefined);
   try {
     const [response] = (await once(sent.end(JSON.stringify(body)), "response", { signal })) as [IncomingMessage];
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > RESPONSE_BYTES_MAX) throw new SwarmError("Unavailable", "the response is larger than 4 MiB");
-      chunks.push(chunk);
-    }
-    return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() };
+    const bytes = await readAtMost(response, RESPONSE_BYTES_MAX);
+    if (bytes === undefined) throw new SwarmError("Unavailable", "the response is larger than 4 MiB");
+    return { status: response.statusCode ?? 0, text: bytes.toString() };
   } finally {
     sent.destroy();
   }
 }
 
 function parse(text: string): PluginReply | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null && !Array.isArray(value) ? (value as PluginReply) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(text);
+  return isObject(value) ? value : undefined;
 }

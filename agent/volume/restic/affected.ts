@@ -1,5 +1,6 @@
 // Finds the snapshots that need damaged data.
 
+import { inBatches } from "../../../proto/base/arrays.ts";
 import { eachLine } from "./lines.ts";
 import { LONG, type Remote } from "./restic.ts";
 
@@ -28,8 +29,8 @@ export async function affectedSnapshots(
     if (id !== undefined) found.add(id);
   }, /[,\n]/);
   const options = ["--json", `--${kind}`, ...(snapshotId === undefined ? [] : [`--snapshot=${snapshotId}`])];
-  for (let start = 0; start < ids.length; start += IDS_PER_RUN) {
-    const args = ["find", ...options, ...ids.slice(start, start + IDS_PER_RUN)];
+  for (const batch of inBatches(ids, IDS_PER_RUN)) {
+    const args = ["find", ...options, ...batch];
     // The shared cache would hide the loss of a directory.
     await restic.run(repository, { args, onOutput, access: "extract", limits: LONG }, signal);
   }

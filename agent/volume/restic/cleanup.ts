@@ -1,6 +1,7 @@
 // Removes backups, unused data, wrong index entries and locks. restic can exit with 0 although it deleted nothing.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { inBatches } from "../../../proto/base/arrays.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { hasCause, repositoryError } from "./failure.ts";
 import { listFiles } from "./pack-index.ts";
@@ -13,8 +14,8 @@ const IDS_PER_RUN = 1_000;
 const REPACK_MAX = "5G";
 
 export async function forget(remote: Remote, ids: readonly string[], signal: AbortSignal): Promise<void> {
-  for (let start = 0; start < ids.length; start += IDS_PER_RUN) {
-    const batch = ids.slice(start, start + IDS_PER_RUN).filter(isSnapshotId);
+  for (const part of inBatches(ids, IDS_PER_RUN)) {
+    const batch = part.filter(isSnapshotId);
     await evenIfFull(remote, { args: ["forget", ...batch] }, signal);
     const stored = await listFiles(remote, "snapshots", signal);
     const left = batch.filter((id) => stored.has(id)).map(shortBackupId);

@@ -1,5 +1,6 @@
 // Creates and lists the snapshots that hold backups.
 
+import { objectOrEmpty, tryParseJson } from "../../../proto/base/json.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { CORRUPT_PACKS_MAX, withMarks } from "../../../proto/model/volume/damage.ts";
 import { type BackupListing, type StoredBackup, missingDataError } from "../../../proto/model/volume/repository.ts";
@@ -92,10 +93,6 @@ async function backups(remote: Remote, filter: readonly string[], signal: AbortS
 }
 
 function objectIn(line: string): Readonly<Record<string, unknown>> {
-  try {
-    return { ...(JSON.parse(line.slice(line.indexOf("{"))) as object) };
-  } catch {
-    // restic also prints plain notes.
-    return {};
-  }
+  // restic also prints plain notes.
+  return objectOrEmpty(tryParseJson(line.slice(line.indexOf("{"))));
 }

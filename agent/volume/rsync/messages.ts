@@ -2,7 +2,9 @@
 // the volume's size. Each frame is a 32-bit length and that many bytes. The target trusts none of it.
 
 import type { Readable, Writable } from "node:stream";
+import { inChunks } from "../../../proto/base/bytes.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isStringRecord } from "../../../proto/base/json.ts";
 import type { TreeSize } from "./mirror.ts";
 
 /** It has no driver options, because they could mount any path of the target's host. */
@@ -36,15 +38,14 @@ export function sendMessage(pipe: Writable, message: Offer | TreeSize): Promise<
 }
 
 export async function sendManifest(pipe: Writable, manifest: AsyncIterable<Buffer>): Promise<void> {
-  for await (const chunk of manifest)
-    for (let at = 0; at < chunk.length; at += FRAME_BYTES_MAX)
-      await sendFrame(pipe, chunk.subarray(at, at + FRAME_BYTES_MAX));
+  for await (const chunk of manifest) for (const part of inChunks(chunk, FRAME_BYTES_MAX)) await sendFrame(pipe, part);
   await sendFrame(pipe, Buffer.alloc(0));
 }
 
 export async function readOffer(pipe: Readable): Promise<Offer> {
   const { bootId, createdAtMs, labels, lineage } = await readMessage(pipe);
-  if (!isId(bootId) || !isId(lineage) || !isCount(createdAtMs) || !isLabels(labels)) throw invalidMessage("record");
+  if (!isId(bootId) || !isId(lineage) || !isCount(createdAtMs) || !isStringRecord(labels))
+    throw invalidMessage("record");
   return { bootId, createdAtMs, labels, lineage };
 }
 
@@ -109,11 +110,6 @@ function isId(value: unknown): value is string {
 
 function isCount(value: unknown): value is number {
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
-}
-
-function isLabels(value: unknown): value is Record<string, string> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  return Object.values(value).every((each) => typeof each === "string");
 }
 
 function invalidMessage(what: string): SwarmError {

@@ -1,5 +1,6 @@
 // Runs a command in a running task on any node, through a manager.
 
+import { inChunks } from "../../../proto/base/bytes.ts";
 import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
@@ -65,8 +66,7 @@ function feedInput(
   const onData = (data: Buffer | string): void => {
     const bytes = typeof data === "string" ? Buffer.from(data) : data;
     stdin.pause();
-    for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
-      send({ $case: "stdin", value: bytes.subarray(at, at + CHUNK_BYTES) });
+    for (const chunk of inChunks(bytes, CHUNK_BYTES)) send({ $case: "stdin", value: chunk });
     void sent.then(() => isOver || stdin.resume());
   };
   const onEnd = (): void => send({ $case: "stdinClosed", value: {} });

@@ -3,6 +3,7 @@
 
 import { rm, stat } from "node:fs/promises";
 import { createReadStream, existsSync } from "node:fs";
+import { inChunks } from "../../../proto/base/bytes.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
@@ -61,8 +62,7 @@ export async function* uploads(
 ): AsyncGenerator<RestoreUpload> {
   yield { part: { $case: "header", value: header } };
   for await (const chunk of source)
-    for (let at = 0; at < chunk.length; at += CHUNK_BYTES)
-      yield { part: { $case: "chunk", value: chunk.subarray(at, at + CHUNK_BYTES) } };
+    for (const value of inChunks(chunk, CHUNK_BYTES)) yield { part: { $case: "chunk", value } };
 }
 
 async function mustBeFile(path: string): Promise<void> {

@@ -1,6 +1,7 @@
 // `tsswarm info`: shows this node and its cluster membership.
 
 import type { Command } from "commander";
+import { isObject } from "../../../proto/base/json.ts";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -73,10 +74,6 @@ function merged(base: object, over: object): object {
     result[key] = isObject(old) && isObject(value) ? merged(old, value) : value;
   }
   return result;
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function sections(info: InfoResponse, settings: ClusterSpec | undefined): readonly Section[] {

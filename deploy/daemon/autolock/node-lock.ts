@@ -2,13 +2,14 @@
 // a systemd credential. Only managers have a lock file. manager/autolock/ changes its key.
 
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { KeyWrapper } from "../../../agent/index.ts";
-import { diskErrorCode, unlessMissing } from "../../../proto/base/disk.ts";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { DiskLock, type LockFile } from "../../../proto/model/autolock/disk-lock.ts";
@@ -64,7 +65,7 @@ export class NodeLock implements KeyWrapper {
   async unlockWithCredential(environment: NodeJS.ProcessEnv): Promise<string> {
     const dir = environment["CREDENTIALS_DIRECTORY"] ?? "";
     try {
-      const key = dir === "" ? undefined : await readText(join(dir, CREDENTIAL));
+      const key = dir === "" ? undefined : await readTextIfExists(join(dir, CREDENTIAL));
       if (key !== undefined) this.disk.unlock(key);
       return "";
     } catch (error) {
@@ -79,7 +80,7 @@ function lockFile(stateDir: string): LockFile {
   const path = join(stateDir, "node", "autolock");
   return {
     path,
-    read: () => readText(path),
+    read: () => readTextIfExists(path),
     write: async (text) => {
       // An older daemon would take encrypted files for corrupt ones.
       await raiseStateLevel(stateDir, AUTOLOCK.level);
@@ -95,8 +96,4 @@ function lockFile(stateDir: string): LockFile {
       if (existsSync(dirname(path))) await syncDirectory(dirname(path));
     },
   };
-}
-
-function readText(path: string): Promise<string | undefined> {
-  return readFile(path, "utf8").catch(unlessMissing);
 }

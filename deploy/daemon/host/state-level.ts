@@ -1,11 +1,10 @@
 // Records the format level of the state directory, covering all files that have no version of their own. A daemon that
 // is too old for the directory fails before it changes anything.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { unlessMissing } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
+import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
 
 /**
@@ -46,7 +45,7 @@ export async function raiseStateLevel(stateDir: string, needsLevel: number): Pro
 
 /** Returns undefined if the file is missing or a crash left it empty. */
 async function read(path: string): Promise<StateLevel | undefined> {
-  const text = (await readFile(path, "utf8").catch(unlessMissing)) ?? "";
+  const text = (await readTextIfExists(path)) ?? "";
   const found = /^\{"needsLevel":(\d{1,4}),"writtenBy":"([\w.+-]{1,64})"/.exec(text);
   return found === null ? undefined : { needsLevel: Number(found[1]), writtenBy: found[2] ?? "" };
 }

@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { type Environment, httpAgent, proxyFor, retryAfter, systemAuthorities } from "../../../agent/index.ts";
 import type { AcmeHttp } from "../../../manager/index.ts";
+import { readAtMost } from "../../../proto/base/bytes.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { TUNNEL_MS, requestFailure } from "./request-failure.ts";
@@ -34,13 +35,8 @@ export function acmeRequester(clock: Clock, environment: () => Promise<Environme
 }
 
 async function readBody(answer: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of answer) {
-    bytes += chunk.length;
-    if (bytes > BODY_BYTES_MAX)
-      throw new SwarmError("ResourceExhausted", `its response is larger than ${BODY_BYTES_MAX / 1_024} KiB`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+  const bytes = await readAtMost(answer, BODY_BYTES_MAX);
+  if (bytes === undefined)
+    throw new SwarmError("ResourceExhausted", `its response is larger than ${BODY_BYTES_MAX / 1_024} KiB`);
+  return bytes.toString();
 }

@@ -1,7 +1,9 @@
 // Reads registry settings from the daemon's flags and environment, and from an existing Docker daemon.json.
 
 import { type Environment, type RegistrySettings, checkInsecure, checkMirror } from "../../../agent/index.ts";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { isObject } from "../../../proto/base/json.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 import { parseConfig } from "../../docker/credentials/config-file.ts";
@@ -51,10 +53,7 @@ export async function registryOptions(
 }
 
 async function fileSettings(file: string): Promise<FileSettings> {
-  const text = await readSmallFile(file).catch((error: unknown) => {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return "{}";
-    throw error;
-  });
+  const text = (await readSmallFile(file).catch(unlessMissing)) ?? "{}";
   // Some editors start a file with a byte order mark.
   const keys = objectOf(parseConfig(text.replace(/^\uFEFF/, "").trim() || "{}"), "it");
   const proxies = objectOf(keys["proxies"] ?? {}, '"proxies"');
@@ -71,9 +70,8 @@ async function fileSettings(file: string): Promise<FileSettings> {
 }
 
 function objectOf(value: unknown, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new Error(`${what} is not a JSON object`);
-  return value as Readonly<Record<string, unknown>>;
+  if (!isObject(value)) throw new Error(`${what} is not a JSON object`);
+  return value;
 }
 
 function stringsOf(keys: Readonly<Record<string, unknown>>, key: string): readonly string[] {

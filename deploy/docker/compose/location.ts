@@ -66,10 +66,6 @@ export function mapNamed<T, U>(
   return { ...Object.fromEntries(entries), [ORIGIN]: mapping?.[ORIGIN] };
 }
 
-export function isMapping(value: unknown): value is Named<unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** Compares by code point, regardless of the locale. */
 export function sortedBy<T>(items: readonly T[], key: (item: T) => string | number): readonly T[] {
   return items.toSorted((a, b) => Number(key(a) > key(b)) - Number(key(a) < key(b)));

@@ -3,8 +3,9 @@
 // Compose does.
 
 import { Scalar, stringify } from "yaml";
+import { isObject } from "../../../proto/base/json.ts";
 import type { Project } from "./load.ts";
-import { ORIGIN, isMapping, mapNamed, sortedBy } from "./location.ts";
+import { type Named, ORIGIN, mapNamed, sortedBy } from "./location.ts";
 import type { ReadContext } from "./read-context.ts";
 import { SERVICE_KEYS } from "./schema/service.ts";
 import { plainScalar } from "./text/scalar.ts";
@@ -54,9 +55,9 @@ function printable(value: unknown, path: string, reading: ReadContext): unknown 
   const isCompose = reading.dialect === "compose";
   if (typeof value === "string") return asText(isCompose && reading.interpolates ? value.split("$").join("$$") : value);
   if (Array.isArray(value)) return value.map((item) => printable(item, path, reading));
-  if (!isMapping(value)) return value;
+  if (!isObject(value)) return value;
   const entries = Object.entries(value).filter(([, each]) => each !== undefined);
-  if (value[ORIGIN]?.kind !== "fields")
+  if ((value as Named<unknown>)[ORIGIN]?.kind !== "fields")
     return new Map(
       sortedBy(entries, ([name]) => name).map(([name, each]) => [asText(name), printable(each, `${path}.*`, reading)]),
     );

@@ -4,8 +4,10 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readlink, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { unlessMissing } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
+import { isObject } from "../../../proto/base/json.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
 
@@ -68,7 +70,7 @@ export function parseConfig(text: string): unknown {
 
 /** Throws FailedPrecondition if `value` is not an object. */
 export function asObject(value: unknown, what: string): Json {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Json;
+  if (isObject(value)) return value;
   throw preconditionError(`${what} is not a JSON object`);
 }
 
@@ -76,11 +78,8 @@ export function asObject(value: unknown, what: string): Json {
 async function linkTarget(path: string): Promise<string> {
   let target = resolve(path);
   for (let links = 0; links < LINKS_MAX; links += 1) {
-    try {
-      return await realpath(target);
-    } catch (error) {
-      if (!hasErrno(error, "ENOENT")) throw error;
-    }
+    const real = await realpath(target).catch(unlessMissing);
+    if (real !== undefined) return real;
     const next = await readlink(target).catch(() => undefined);
     if (next === undefined) return target;
     target = resolve(dirname(target), next);

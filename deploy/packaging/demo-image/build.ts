@@ -3,12 +3,12 @@
 // bundle time only.
 
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { type LicenseNotice, debianLicenses, formatLicenses } from "./debian-licenses.ts";
 import { type TarMember, writeTar } from "./tar-writer.ts";
 
@@ -91,10 +91,10 @@ function file(path: string, content: string | Uint8Array, mode = 0o644): TarMemb
 
 /** The `docker save` format: layers, image configurations and a manifest. */
 function archive(layers: readonly Buffer[], architecture: string): Buffer {
-  const digests = layers.map((layer) => hex(layer));
+  const digests = layers.map((layer) => sha256Hex(layer));
   const images = VERSIONS.map((version) => {
     const config = Buffer.from(JSON.stringify({ architecture, ...configuration(version, digests) }));
-    return { name: `${NAME}:${version}`, config, path: `${hex(config)}.json` };
+    return { name: `${NAME}:${version}`, config, path: `${sha256Hex(config)}.json` };
   });
   const manifest = images.map((image) => ({
     Config: image.path,
@@ -123,8 +123,4 @@ function configuration(version: string, digests: readonly string[]): object {
     rootfs: { type: "layers", diff_ids: digests.map((digest) => `sha256:${digest}`) },
     history: digests.map(() => ({ created })),
   };
-}
-
-function hex(bytes: Uint8Array): string {
-  return createHash("sha256").update(bytes).digest("hex");
 }

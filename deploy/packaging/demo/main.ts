@@ -5,6 +5,9 @@ import { join, relative } from "node:path";
 import { errorText } from "../../../proto/base/errors.ts";
 import { LAB, onManager, show } from "./commands.ts";
 
+const SAMPLE = relative(".", join(import.meta.dirname, "sample"));
+const PORT = 8080;
+
 const flags = process.argv.slice(2);
 const unknown = flags.find((flag) => flag !== "--dashboard");
 if (unknown !== undefined) {
@@ -17,10 +20,6 @@ const interrupt = new AbortController();
 for (const name of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(name, () => interrupt.abort(new Error("interrupted")));
 // The lab must be removed even if the terminal is gone.
 process.stdout.on("error", (error) => interrupt.abort(error));
-
-const SAMPLE = relative(".", join(import.meta.dirname, "sample"));
-
-const PORT = 8080;
 
 try {
   // If this fails, it has cleaned up, or the lab belongs to another demo.
@@ -62,8 +61,8 @@ async function demonstrateService(signal: AbortSignal): Promise<void> {
   const onM1 = onManager(signal);
   await onM1("tsswarm", "node", "ls");
   await onM1("tsswarm", "network", "create", "app");
-  const flags = ["--name", "web", "--replicas", "3", "--network", "app", "--publish", `${PORT}:80`];
-  await onM1("tsswarm", "service", "create", ...flags, "tsswarm/demo:1");
+  const options = ["--name", "web", "--replicas", "3", "--network", "app", "--publish", `${PORT}:80`];
+  await onM1("tsswarm", "service", "create", ...options, "tsswarm/demo:1");
   const services = await onM1("tsswarm", "service", "ls");
   if (!services.includes("3/3")) throw new Error("the service does not show 3/3 replicas");
   await onM1("tsswarm", "service", "ps", "web");

@@ -1,5 +1,6 @@
 // Manual rebalancing: lists the tasks that would move and allows the leader's pass to make that many moves.
 
+import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../../proto/gen/control.ts";
@@ -59,9 +60,9 @@ async function allow(store: Store, moves: readonly Move[]): Promise<void> {
   const counts = new Map<string, number>();
   for (const { task } of moves) counts.set(task.serviceId, (counts.get(task.serviceId) ?? 0) + 1);
   const all = [...counts];
-  for (let from = 0; from < all.length; from += SERVICES_MAX) {
+  for (const batch of inBatches(all, SERVICES_MAX)) {
     await store.update((tx) => {
-      for (const [id, movesLeft] of all.slice(from, from + SERVICES_MAX)) {
+      for (const [id, movesLeft] of batch) {
         const service = tx.services.get(id);
         if (service !== undefined) tx.services.update({ ...service, movesLeft });
       }

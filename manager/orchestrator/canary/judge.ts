@@ -1,5 +1,6 @@
 // Compares the errors and response times of a canary with those of the old version over the same period. Pure.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import { printDuration } from "../../../proto/base/units.ts";
 import { printPercent } from "../../../proto/model/routes/canary-text.ts";
 import { LATENCY_BOUNDS_MS, latencyQuantileMs } from "../../../proto/model/routes/latency.ts";
@@ -161,10 +162,6 @@ function silenceFinding({ baseline, canary }: Observation): Finding {
 function unansweredRate({ latencyCounts, unanswered = 0 }: Traffic): Rate {
   const bad = Math.max(0, unanswered);
   return { bad, total: bad + sum(latencyCounts) };
-}
-
-export function sum(counts: readonly number[]): number {
-  return counts.reduce((total, count) => total + count, 0);
 }
 
 function slowerThan({ latencyCounts }: Traffic, boundIndex: number): Rate {

@@ -1,6 +1,7 @@
 // Adds up the routers' traffic samples for each version of a service with a traffic canary. Nothing is stored, so a new
 // leader observes for the full duration again.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { TrafficCanary } from "../../../proto/gen/objects.ts";
 import type { TrafficSample } from "../../../proto/gen/routes.ts";
@@ -11,7 +12,7 @@ import { isServing } from "../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { withInterval } from "./dispersion.ts";
 import { NO_RATE, addRates } from "./evidence.ts";
-import { type Observation, type Traffic, sum } from "./judge.ts";
+import { type Observation, type Traffic } from "./judge.ts";
 
 export const LOOK_INTERVAL_MS = 1_000;
 /** A longer gap between two looks means that the clock was changed or the leader stalled. */

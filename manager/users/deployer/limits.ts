@@ -1,6 +1,7 @@
 // A deployer's limits: totals of replicas, CPU and memory over their stacks, the exclusion of managers, and user
 // namespaces.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { CronSchedule_Concurrency } from "../../../proto/gen/specs.ts";
 import {
@@ -165,8 +166,4 @@ export function peakTasks(view: ReadTx, spec: NormalizedServiceSpec): number {
   if (isJob(spec)) return scheduleOf(spec)?.concurrency === CronSchedule_Concurrency.ALLOW ? tasks * RUNS_MAX : tasks;
   const surges = [spec.update, spec.rollback].map(updatePlanOf).map((plan) => (plan.startFirst ? plan.parallelism : 0));
   return tasks + Math.min(tasks, Math.max(...surges));
-}
-
-export function sum(amounts: readonly number[]): number {
-  return amounts.reduce((total, amount) => total + amount, 0);
 }

@@ -1,11 +1,12 @@
 // Bounds what a deployer's services add to the managers' state, whatever the user's limits. Every task stores a copy of
 // its service's settings, so one request could otherwise exhaust the managers' memory.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { completionsOf } from "../../../proto/model/service/mode.ts";
-import { peakTasks, sum } from "./limits.ts";
+import { peakTasks } from "./limits.ts";
 import type { Review } from "./review.ts";
 import type { SpecChange } from "./service-change.ts";
 

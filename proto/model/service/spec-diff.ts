@@ -1,6 +1,7 @@
 // A readable diff of two service specs, one line per field. Paths are the same as in validation errors
 // ("task.container.image"), and values are formatted as for flags.
 
+import { isObject } from "../../base/json.ts";
 import { printBytes, printCpus, printDuration } from "../../base/units.ts";
 import {
   CronSchedule_Concurrency,
@@ -109,13 +110,13 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
 /** Drops fields that are empty, false or zero. */
 function withoutDefaults(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const parts = Object.entries(fields).map(
-    ([name, value]) => [name, isFields(value) ? withoutDefaults(value) : value] as const,
+    ([name, value]) => [name, isObject(value) ? withoutDefaults(value) : value] as const,
   );
   return Object.fromEntries(
     parts.filter(([, value]) => {
       if (value === undefined || value === "" || value === 0 || value === false) return false;
       if (Array.isArray(value)) return value.length > 0;
-      return !isFields(value) || Object.keys(value).length > 0;
+      return !isObject(value) || Object.keys(value).length > 0;
     }),
   );
 }
@@ -124,20 +125,20 @@ function compare(pair: Pair, field: FieldPath): readonly string[] {
   const { before, after } = pair;
   if (before === after) return [];
   if (Array.isArray(before) || Array.isArray(after)) return compareLists(pair, field);
-  if (isFields(before) || isFields(after)) return compareFields(pair, field);
+  if (isObject(before) || isObject(after)) return compareFields(pair, field);
   return [line(pair, field)];
 }
 
 function compareFields({ before, after }: Pair, field: FieldPath): readonly string[] {
-  const left = isFields(before) ? before : {};
-  const right = isFields(after) ? after : {};
+  const left = isObject(before) ? before : {};
+  const right = isObject(after) ? after : {};
   const names = new Set([...Object.keys(left), ...Object.keys(right)]);
   const lines = [...names].flatMap((name) =>
     compare({ before: left[name], after: right[name] }, { path: inner(field, name), key: name }),
   );
   // For a message without fields, only its presence can differ.
-  if (lines.length === 0 && isFields(before) !== isFields(after) && field.path !== "")
-    return [`${isFields(after) ? "+" : "-"} ${field.path}: {}`];
+  if (lines.length === 0 && isObject(before) !== isObject(after) && field.path !== "")
+    return [`${isObject(after) ? "+" : "-"} ${field.path}: {}`];
   return lines;
 }
 
@@ -206,10 +207,6 @@ export function toSnakeCase(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
-function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 function wordsOf(texts: readonly string[]): string {
   return texts.map((text) => (/^[^\s"']+$/.test(text) ? text : JSON.stringify(text))).join(" ");
 }
@@ -221,7 +218,7 @@ function textsOf(list: unknown, key: string): readonly string[] {
 /** Formats a value as a user would write it. For a message, lists the fields that are set. */
 function textOf(value: unknown, key: string): string {
   if (Array.isArray(value)) return textsOf(value, key).join(",");
-  if (isFields(value))
+  if (isObject(value))
     return Object.entries(withoutDefaults(value))
       .map(([name, each]) => `${toSnakeCase(name)}=${textOf(each, name)}`)
       .join(",");

@@ -7,7 +7,7 @@ import { AUTH_HEADER, AUTH_SOCKET } from "../auth/forward-script.ts";
 import { routeOption } from "../maps.ts";
 import type { OptionModule } from "../option-module.ts";
 import { PASS_ON, WAIT_FOR_TASK } from "./hold.ts";
-import { respond } from "./respond.ts";
+import { ROUTE_CHANGING, respond } from "./respond.ts";
 
 const UNAVAILABLE = "authentication is unavailable";
 const CHALLENGE = respond(401, "unauthorized", `hdr www-authenticate 'Basic realm="tsswarm", charset="UTF-8"'`);
@@ -55,7 +55,7 @@ export const AUTHENTICATE: readonly string[] = [
   "acl admitted var(txn.verdict) -m str admitted",
   `acl has_login_options "${routeOption("route")}" -m found`,
   // A worker may start between the writes of two maps. Its requests would then start again without end.
-  `${respond(503, "the route is changing")} if basicAuth !has_login_options || forwardAuth !has_login_options`,
+  `${ROUTE_CHANGING} if basicAuth !has_login_options || forwardAuth !has_login_options`,
   ...BASIC,
   ...FORWARD,
 ];

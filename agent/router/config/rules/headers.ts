@@ -1,10 +1,10 @@
 // A route's request headers, response headers and HSTS. HAProxy's rules need fixed header names, so Lua sets them.
 
 import type { RouteOptions_Header } from "../../../../proto/gen/route-specs.ts";
-import { FLAGS, routeOption } from "../maps.ts";
+import { FLAGS } from "../maps.ts";
 import type { OptionModule } from "../option-module.ts";
 import { checked } from "../tokens.ts";
-import { respond } from "./respond.ts";
+import { loadOption } from "./respond.ts";
 
 /** Each is the name of a flag, a value and a variable. */
 const NAMES = ["requestHeaders", "responseHeaders", "hsts"] as const;
@@ -31,10 +31,7 @@ function lines(headers: readonly RouteOptions_Header[] = []): string {
 
 /** For the frontend, before any rule that responds for a route. */
 export const LOAD_HEADERS: readonly string[] = [
-  ...NAMES.flatMap((name) => [
-    `http-request set-var(txn.${name}) ${routeOption(name)},b64dec if ${name}`,
-    `${respond(503, "the route is changing")} if ${name} !{ var(txn.${name}) -m found }`,
-  ]),
+  ...NAMES.flatMap((name) => loadOption(name, ",b64dec")),
   "http-after-response lua.add_headers if { var(txn.responseHeaders) -m found } !{ server_status gt 0 }",
   "http-after-response set-header strict-transport-security %[var(txn.hsts)] if { var(txn.hsts) -m found } { var(txn.scheme) -m str https }",
 ];

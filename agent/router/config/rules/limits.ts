@@ -1,12 +1,12 @@
 // Maintenance, the rate limit and the body limit.
 
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
-import { FLAGS, routeField, routeOption } from "../maps.ts";
+import { FLAGS, routeField } from "../maps.ts";
 import type { Contribution } from "../option-module.ts";
 import { type Converter, checkedLimit, perEntry } from "../tokens.ts";
 import { FILTER } from "./filters.ts";
 import { isDone, markDone } from "./hops.ts";
-import { respond } from "./respond.ts";
+import { loadOption, respond } from "./respond.ts";
 
 const MAINTENANCE_RETRY_S = 60;
 /** A worker remembers between this many and twice as many of the most recent clients, over all routes. */
@@ -27,10 +27,7 @@ export const limitOptions: Converter<RouteEntry, Contribution> = perEntry(({ con
 
 export const LIMITS: readonly string[] = [
   `${respond(503, "this site is down for maintenance", `hdr retry-after ${MAINTENANCE_RETRY_S}`)} if maintenance`,
-  ...NAMES.flatMap((name) => [
-    `http-request set-var(txn.${name}) ${routeOption(name)} if ${name}`,
-    `${respond(503, "the route is changing")} if ${name} !{ var(txn.${name}) -m found }`,
-  ]),
+  ...NAMES.flatMap((name) => loadOption(name)),
   `http-request set-var-fmt(txn.bucket) "%[var(txn.route),${routeField("identity")}] %[var(txn.rateLimit)] %[var(txn.client),ipmask(32,64)]" if rateLimit`,
   `http-request lua.rate_limit if rateLimit !${isDone("counted")}`,
   `${respond(429, "too many requests", "hdr retry-after %[var(txn.retryAfter)]")} if { var(txn.retryAfter) -m found }`,

@@ -1,8 +1,9 @@
 // A bounded file of JSON lines. When it is full it becomes `<path>.1`, replacing the previous one.
 
-import { mkdir, open, readFile, rename, stat } from "node:fs/promises";
+import { mkdir, open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { unlessMissing } from "../../../../proto/base/disk.ts";
+import { readTextIfExists } from "../../../../proto/base/optional-files.ts";
 import { AuditEntry } from "../../../../proto/gen/audit.ts";
 
 export class AuditFile {
@@ -35,7 +36,7 @@ export class AuditFile {
   read(): Promise<readonly AuditEntry[]> {
     return this.#inTurn(async () => {
       const paths = [`${this.#path}.1`, this.#path];
-      const texts = await Promise.all(paths.map((path) => readFile(path, "utf8").catch(unlessMissing)));
+      const texts = await Promise.all(paths.map((path) => readTextIfExists(path)));
       return texts.flatMap((text) => text?.split("\n") ?? []).flatMap(parseLine);
     });
   }

@@ -1,5 +1,6 @@
 // Reads a request body into memory, up to a size limit.
 
+import { readAtMost } from "../../../../proto/base/bytes.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../../proto/base/value-limit.ts";
 import { Fields } from "../../../docker/json/fields.ts";
@@ -13,14 +14,9 @@ export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Field
 }
 
 export async function readText(body: AsyncIterable<Uint8Array>): Promise<string> {
-  const pieces: Uint8Array[] = [];
-  let sizeBytes = 0;
-  for await (const piece of body) {
-    sizeBytes += piece.length;
-    if (sizeBytes > BODY_BYTES_MAX) throw new HttpError(413, "request body is larger than 4 MiB");
-    pieces.push(piece);
-  }
-  return new TextDecoder().decode(Buffer.concat(pieces));
+  const bytes = await readAtMost(body, BODY_BYTES_MAX);
+  if (bytes === undefined) throw new HttpError(413, "request body is larger than 4 MiB");
+  return new TextDecoder().decode(bytes);
 }
 
 /** Returns undefined for an empty string. */

@@ -11,6 +11,7 @@ import { randomName } from "../../../../proto/model/random-name.ts";
 import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
 import type { Json } from "../../../docker/json/value.ts";
 import { apiServiceJson, ownServiceJson } from "../../../docker/json/swarm/api-json.ts";
@@ -76,7 +77,7 @@ async function create(request: ApiRequest, backend: Backend): Promise<ApiRespons
     { spec, imageVolumes, logins: { logins: offered.logins } },
     request,
   );
-  return json({ ID: service?.id, Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
+  return json({ ID: service?.id, Warnings: listOrNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
 }
 
 async function update(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
@@ -109,7 +110,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
     },
     request,
   );
-  return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
+  return json({ Warnings: listOrNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
 }
 
 async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
@@ -123,7 +124,7 @@ async function rollBack(request: ApiRequest, backend: Backend): Promise<ApiRespo
     { id: request.ref, version, spec: undefined, rollbackTo: 0, imageVolumes },
     request,
   );
-  return json({ Warnings: orNull(warnings) });
+  return json({ Warnings: listOrNull(warnings) });
 }
 
 /** Stacks refer to networks by name. Unknown names are left for the managers to reject. */
@@ -152,8 +153,4 @@ function offerRequestCredentials(
   const registry = registryOfImage(spec.task.container.image);
   const login = registry === undefined ? undefined : requestCredentials(registry, request);
   return offerCredentials(control, login === undefined ? [] : [login], request);
-}
-
-function orNull(warnings: readonly string[]): Json {
-  return warnings.length === 0 ? null : warnings;
 }

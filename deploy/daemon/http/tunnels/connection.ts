@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { socketPair } from "../../../../native/index.ts";
+import { inChunks } from "../../../../proto/base/bytes.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 
 const FRAME_BYTES_MAX = 65_536;
@@ -45,7 +46,6 @@ export async function* toFrames(
   pieces: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<StreamFrame> {
   for await (const piece of pieces) {
-    for (let at = 0; at < piece.length; at += FRAME_BYTES_MAX)
-      yield { frame: { $case, value: piece.subarray(at, at + FRAME_BYTES_MAX) } };
+    for (const chunk of inChunks(piece, FRAME_BYTES_MAX)) yield { frame: { $case, value: chunk } };
   }
 }

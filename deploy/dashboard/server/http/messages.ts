@@ -1,5 +1,6 @@
 // Validates the messages of a page, and encodes the patches for it.
 
+import { isObject } from "../../../../proto/base/json.ts";
 import { diff } from "../../api/patch.ts";
 import type { PageMessage, ViewState } from "../../api/protocol.ts";
 
@@ -9,8 +10,6 @@ const MAX_PARAMS = 64;
 /** The range of a Date. */
 const MAX_TIME_MS = 8.64e15;
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 const isShortText: Check = (value) => typeof value === "string" && value.length <= 128;
 const isTime: Check = (value) => typeof value === "number" && Math.abs(value) <= MAX_TIME_MS;
 const isParams: Check = (value) =>

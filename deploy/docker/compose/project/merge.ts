@@ -1,7 +1,8 @@
 // Merges a later file over an earlier one, and a service over the one that it extends. Mappings are merged, lists are
 // appended and other values are replaced. The tables list each dialect's exceptions by path.
 
-import { type Named, ORIGIN, isMapping, own, sortedBy } from "../location.ts";
+import { isObject } from "../../../../proto/base/json.ts";
+import { type Named, ORIGIN, own, sortedBy } from "../location.ts";
 import type { Dialect } from "../read-context.ts";
 import { routeKey } from "../schema/routes.ts";
 import type { Model, Port, Route, Service, ServiceMount } from "../types.ts";
@@ -108,7 +109,7 @@ function merge(pair: Pair, where: Where): unknown {
 }
 
 function mergePlainly({ base, over }: Pair, where: Where): unknown {
-  if (isMapping(base) && isMapping(over)) return mergeMappings({ base, over }, where);
+  if (isObject(base) && isObject(over)) return mergeMappings({ base, over }, where);
   if (Array.isArray(base) && Array.isArray(over))
     return where.dialect === "stack" ? base.concat(over) : withoutDuplicates({ base, over });
   return where.dialect === "stack" && over === "" ? (base ?? over) : (over ?? base);

@@ -1,6 +1,7 @@
 // Reads the top level of a Compose file into the model. Includes and merging are handled in project/.
 
-import { type Named, isMapping, errorAt } from "../location.ts";
+import { isObject } from "../../../../proto/base/json.ts";
+import { type Named, errorAt } from "../location.ts";
 import type { Dependency, Model, Service } from "../types.ts";
 import { type Field, composeOnly, extension, fields, list, named, objects } from "./field.ts";
 import { config, network, secret, volume } from "./resources.ts";
@@ -35,7 +36,7 @@ export function readModel(field: Field): Model {
 
 /** Normalizes `depends_on` of either dialect to a mapping. */
 export function dependenciesOf({ depends_on: written = [] }: Service): Named<Dependency> {
-  return isMapping(written) ? written : Object.fromEntries(written.map((name) => [name, {}]));
+  return isObject(written) ? written : Object.fromEntries(written.map((name) => [name, {}]));
 }
 
 /** The keys of the networks that a service is attached to. */

@@ -1,5 +1,6 @@
 // Reads a message of a spec from a service, by its rows in the field table (proto/fields). Callers supply the custom rows.
 
+import { isObject } from "../../../../proto/base/json.ts";
 import { storedValue, withValues } from "../../../../proto/fields/stored.ts";
 import {
   type CustomValues,
@@ -9,7 +10,7 @@ import {
   plainFields,
 } from "../../../../proto/fields/table.ts";
 import { typeOf } from "../../../../proto/fields/values.ts";
-import { type Named, isMapping, locationOf, withErrorContext } from "../location.ts";
+import { type Named, locationOf, withErrorContext } from "../location.ts";
 import { EXTENSION } from "../schema/x-tsswarm.ts";
 import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
@@ -29,9 +30,9 @@ export function messageOf<Message, R extends Rows<Message>>(
 function valueAt(mapping: Named<unknown>, path: string, row: TypedRow): unknown {
   const [key = "", ...rest] = path.split(".");
   const value = mapping[key];
-  if (rest.length > 0) return isMapping(value) ? valueAt(value, rest.join("."), row) : undefined;
+  if (rest.length > 0) return isObject(value) ? valueAt(value, rest.join("."), row) : undefined;
   // The copy drops the source locations.
-  if (isMapping(value)) return Object.fromEntries(Object.entries(value));
+  if (isObject(value)) return Object.fromEntries(Object.entries(value));
   if (typeof value !== "string") return value;
   if (value === "") return undefined;
   if (row.type === "duration") return durationMs(value);

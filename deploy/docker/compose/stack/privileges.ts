@@ -1,12 +1,13 @@
 // The service keys that weaken a container's isolation. `docker stack deploy` ignores them, so many files have them
 // without effect. Each applies only if the deploy allows it.
 
+import { isObject } from "../../../../proto/base/json.ts";
 import { type ContainerSpec, NamespaceMode } from "../../../../proto/gen/specs.ts";
 import { type Allowance, PRIVILEGES, type Privilege } from "../../../../proto/model/service/privileges.ts";
 import { normalizeDevice } from "../../../../proto/model/task/device.ts";
 import { seccompProfileOf, seccompSetting } from "../../../../proto/model/task/seccomp.ts";
 import { USERNS_HOST, USERNS_MODES, USERNS_PRIVATE } from "../../../../proto/model/task/userns.ts";
-import { isMapping, locationOf, own, withErrorContext } from "../location.ts";
+import { locationOf, own, withErrorContext } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
 import type { Service } from "../types.ts";
 import { type StackScope, isSet } from "./scope.ts";
@@ -58,7 +59,7 @@ function profileOf({ security_opt: options = [] }: Service): string {
 }
 
 function deviceOf(device: unknown): string {
-  if (!isMapping(device)) return normalizeDevice(String(device));
+  if (!isObject(device)) return normalizeDevice(String(device));
   const parts = [device["source"], device["target"], device["permissions"]];
   return normalizeDevice(parts.filter((part) => typeof part === "string").join(":"));
 }

@@ -3,6 +3,7 @@
 // spec without knowing about its form. Pure.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
+import { tryParseJson } from "../../../../proto/base/json.ts";
 import type { JsonObject, Json } from "../value.ts";
 import { isObject, valueAt, withValueAt } from "./json-paths.ts";
 
@@ -62,13 +63,8 @@ export function encodeForm(form: DockerForm): string | undefined {
 
 /** The managers do not interpret a form, so parts that are malformed are ignored. */
 export function decodeForm(text = "{}"): DockerForm {
-  let form: Json;
-  try {
-    form = JSON.parse(text) as Json;
-  } catch {
-    // The spec is complete without its form.
-    form = {};
-  }
+  // The spec is complete without its form.
+  const form = (tryParseJson(text) ?? {}) as Json;
   const edits: unknown = valueAt(form, ["edits"]);
   return {
     edits: Array.isArray(edits) ? edits.filter(isEdit) : [],

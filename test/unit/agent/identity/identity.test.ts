@@ -17,7 +17,7 @@ import { tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { RpcServer } from "../../../../proto/rpc/server.ts";
 import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
 import { serverCredentials } from "../../../../proto/rpc/tls.ts";
-import { readPublicIdentity, removeIdentity } from "../../../../agent/identity/files.ts";
+import { readPublicIdentity } from "../../../../agent/identity/files.ts";
 import { type Dial, type JoinOptions, joinCluster, renewingIssuer } from "../../../../agent/identity/join.ts";
 import { type Issuer, NodeIdentity, renewalAt } from "../../../../agent/identity/identity.ts";
 import { Authority } from "../../../../manager/ca/authority.ts";
@@ -96,8 +96,6 @@ test("a node joins with the worker token, appears in the store, and keeps its id
       joinCluster(joining(dir, server, ca.workerToken), signal),
       refusedWith("FailedPrecondition", /already part of a swarm/),
     );
-    await removeIdentity(dir);
-    assert.equal(await NodeIdentity.load(options(dir)), undefined);
   });
 });
 

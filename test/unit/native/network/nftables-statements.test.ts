@@ -137,7 +137,6 @@ test("a device chain names its device, and a chain is flushed before it is delet
   assert.equal(sets.flushChain(name).type & 0xff, 8);
   assert.equal(sets.deleteChain(name).type & 0xff, 5);
   assert.equal(sets.addChain(name).type & 0xff, 3);
-  assert.equal(sets.flushSet({ ...TABLE, set: "s" }).attributes.length, 2);
   assert.equal(
     encodeMessage(sets.addVerdictMap({ ...TABLE, set: "p" }, KEY), 1).includes(Buffer.from("ffffff00", "hex")),
     true,

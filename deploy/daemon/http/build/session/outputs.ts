@@ -2,6 +2,7 @@
 
 import { type FileHandle, constants, open } from "node:fs/promises";
 import { type TarEntry, TarReader } from "../../../../../native/index.ts";
+import { inChunks } from "../../../../../proto/base/bytes.ts";
 import { goMode } from "../../../../../proto/buildkit/file-mode.ts";
 import { SESSION } from "../../../../../proto/buildkit/methods.ts";
 import { type OfferedEntry, sendDirectory } from "../../../../../proto/buildkit/send-directory.ts";
@@ -32,8 +33,7 @@ export async function writeArchive(tar: AsyncIterable<Uint8Array>, { session, si
   using call = session.client.open(SESSION.writeArchive, { signal, metadata });
   for await (const piece of tar) {
     signal.throwIfAborted();
-    for (let at = 0; at < piece.length; at += CHUNK_BYTES)
-      await call.send({ data: piece.subarray(at, at + CHUNK_BYTES) });
+    for (const chunk of inChunks(piece, CHUNK_BYTES)) await call.send({ data: chunk });
   }
   await call.finish();
 }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../../../../../deploy/client/operations/stack/load.ts";
 import type { LoadRequest } from "../../../../../../deploy/docker/compose/load.ts";
-import { isMapping } from "../../../../../../deploy/docker/compose/location.ts";
+import { isObject } from "../../../../../../proto/base/json.ts";
 import { conformanceFiles } from "../../../../../raft/support/conformance.ts";
 
 export interface Case {
@@ -72,7 +72,7 @@ export function differences(
   { ours, theirs }: { readonly ours: unknown; readonly theirs: unknown },
   path = "",
 ): Record<string, unknown> {
-  if (!isMapping(ours) || !isMapping(theirs)) return isDeepStrictEqual(ours, theirs) ? {} : { [path.slice(1)]: ours };
+  if (!isObject(ours) || !isObject(theirs)) return isDeepStrictEqual(ours, theirs) ? {} : { [path.slice(1)]: ours };
   return Object.fromEntries(
     Object.keys({ ...ours, ...theirs }).flatMap((key) =>
       Object.entries(differences({ ours: ours[key], theirs: theirs[key] }, `${path}.${key}`)),
