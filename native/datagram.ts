@@ -4,6 +4,7 @@ import { closeSync } from "node:fs";
 import { constants } from "node:os";
 
 import { check, errnoError, lastErrno, libc } from "./ffi.ts";
+import { send, socket } from "./libc.ts";
 
 const AF_UNIX = 1;
 /** SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC */
@@ -11,12 +12,8 @@ const TYPE = 2 | 0x800 | 0x80000;
 /** The size of struct sockaddr_un. */
 const ADDRESS_BYTES = 110;
 
-const socket = libc<(domain: number, type: number, protocol: number) => number>("int socket(int, int, int)");
 const connect = libc<(fd: number, address: Buffer, length: number) => number>(
   "int connect(int, const void *, unsigned int)",
-);
-const send = libc<(fd: number, data: Buffer, length: number, flags: number) => number>(
-  "long send(int, const void *, size_t, int)",
 );
 
 export interface DatagramClient {

@@ -3,6 +3,7 @@
 
 import { check, errnoName, errnoError, lastErrno, libc } from "./ffi.ts";
 import { invalid } from "../proto/base/errors.ts";
+import { close, socket } from "./libc.ts";
 
 const AF_UNIX = 1;
 const DATAGRAM = 2;
@@ -13,13 +14,9 @@ const NO_SIGNAL = 0x4000;
 /** The size of sun_path in sockaddr_un. */
 const PATH_MAX = 108;
 
-const socket = libc<(family: number, type: number, protocol: number) => number>(
-  "int socket(int family, int type, int protocol)",
-);
 const sendto = libc<
   (fd: number, data: Buffer, size: number, flags: number, address: Buffer, addressSize: number) => number
 >("long sendto(int fd, const void *data, size_t size, int flags, const void *address, unsigned int addressSize)");
-const close = libc<(fd: number) => number>("int close(int fd)");
 
 /**
  * Sends `text` to a $NOTIFY_SOCKET address, which is a path or an abstract "@name". Returns false if the receiver's

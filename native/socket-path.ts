@@ -1,13 +1,10 @@
 // Finds the address of an inherited Unix socket, which Node does not expose.
 
-import { check, libc } from "./ffi.ts";
+import { check } from "./ffi.ts";
+import { getsockname } from "./libc.ts";
 
 const AF_UNIX = 1;
 const ADDRESS_BYTES = 128;
-
-const getsockname = libc<(fd: number, address: Buffer, size: Uint32Array) => number>(
-  "int getsockname(int fd, void *address, void *size)",
-);
 
 /** Returns a path, an abstract "@name", or undefined for other socket families. Throws if `fd` is not a socket. */
 export function socketPath(fd: number): string | undefined {

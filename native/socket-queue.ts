@@ -3,14 +3,12 @@
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { check, libc } from "./ffi.ts";
+import { setsockopt } from "./libc.ts";
 
 const SOL_SOCKET = 1;
 const SO_SNDBUFFORCE = 32;
 const SIOCOUTQ = 0x5411;
 
-const setsockopt = libc<(fd: number, level: number, name: number, value: Int32Array, length: number) => number>(
-  "int setsockopt(int fd, int level, int name, const void *value, unsigned int length)",
-);
 const ioctl = libc<(fd: number, request: number, value: Int32Array) => number>(
   "int ioctl(int fd, unsigned long request, void *value)",
 );

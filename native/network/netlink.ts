@@ -1,7 +1,8 @@
 // A netlink socket on the calling thread, for the small batches of the kernel checks. Its calls can block on the
 // kernel's network lock, so everything else uses the network thread.
 
-import { check, libc } from "../ffi.ts";
+import { check } from "../ffi.ts";
+import { close, recv, send, setsockopt, socket } from "../libc.ts";
 import { type NetlinkBatch, answersOf, encodeBatch } from "./netlink-batch.ts";
 import { type NetlinkMessage, type ReceivedMessage, decodeMessages } from "./netlink-bytes.ts";
 import { NetlinkReplies } from "./netlink-replies.ts";
@@ -15,20 +16,6 @@ const SOL_NETLINK = 270;
 const NETLINK_EXT_ACK = 11;
 const NETLINK_CAP_ACK = 10;
 const RECEIVE_BYTES = 262_144;
-
-const socket = libc<(family: number, type: number, protocol: number) => number>(
-  "int socket(int family, int type, int protocol)",
-);
-const setsockopt = libc<(fd: number, level: number, name: number, value: Buffer, length: number) => number>(
-  "int setsockopt(int fd, int level, int name, const void *value, unsigned int length)",
-);
-const send = libc<(fd: number, data: Buffer, length: number, flags: number) => number>(
-  "long send(int fd, const void *data, size_t length, int flags)",
-);
-const recv = libc<(fd: number, data: Buffer, length: number, flags: number) => number>(
-  "long recv(int fd, void *data, size_t length, int flags)",
-);
-const close = libc<(fd: number) => number>("int close(int fd)");
 
 export class NetlinkSocket {
   readonly #fd: number;

@@ -2,6 +2,7 @@
 // arrive, and no call here blocks.
 
 import { check, errnoName, lastErrno, libc } from "../ffi.ts";
+import { close, recv, send } from "../libc.ts";
 import { decodeMessages, encodeMessage } from "./netlink-bytes.ts";
 import type { NetworkWorker } from "./network.ts";
 import { type QueuedPacket, acceptMessage, packetOf } from "./packet-queue.ts";
@@ -21,13 +22,6 @@ const fcntl = libc<(fd: number, command: number, value: number) => number>("int 
 const poll = libc<(fds: Buffer, count: number, timeoutMs: number) => number>(
   "int poll(void *fds, unsigned long count, int timeout)",
 );
-const send = libc<(fd: number, data: Buffer, length: number, flags: number) => number>(
-  "long send(int fd, const void *data, size_t length, int flags)",
-);
-const recv = libc<(fd: number, data: Buffer, length: number, flags: number) => number>(
-  "long recv(int fd, void *data, size_t length, int flags)",
-);
-const close = libc<(fd: number) => number>("int close(int fd)");
 
 /** Resolves when the packet may continue. Never rejects. */
 export type PacketHandler = (packet: QueuedPacket) => Promise<void> | undefined;

@@ -4,6 +4,7 @@
 import { hasErrno } from "../../proto/base/errors.ts";
 import { check, libc } from "../ffi.ts";
 import { familyOf, ipBytes } from "../../proto/base/ip.ts";
+import { getsockname, setsockopt } from "../libc.ts";
 
 /** File descriptors with their bound ports. The caller must close them. */
 export interface OpenedSockets {
@@ -67,12 +68,6 @@ const bind = libc<(fd: number, address: Buffer, length: number) => number>(
   "int bind(int fd, const void *address, unsigned int length)",
 );
 const listen = libc<(fd: number, backlog: number) => number>("int listen(int fd, int backlog)");
-const getsockname = libc<(fd: number, address: Buffer, length: Buffer) => number>(
-  "int getsockname(int fd, void *address, void *length)",
-);
-const setsockopt = libc<(fd: number, level: number, name: number, value: Buffer, length: number) => number>(
-  "int setsockopt(int fd, int level, int name, const void *value, unsigned int length)",
-);
 
 /** Where to open a UDP and a listening TCP socket. */
 export interface SocketsRequest {
